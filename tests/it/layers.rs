@@ -97,7 +97,7 @@ fn no_arrow_between_crates_points_up_or_sideways() {
 fn a_module_of_the_node_uses_only_modules_below_it() {
     // The modules of each crate from the lowest layer to the highest, as in architecture.md.
     let core = "text_file config telemetry metrics traces keyring issuer readiness convert transform shards delivery \
-                housekeeping operations upkeep notices sign_on auth admission grpc http probes console_backend \
+                gauges operations upkeep notices sign_on auth admission grpc http probes console_backend \
                 certificates serve";
     let server = "version backup relay sandbox commands";
 

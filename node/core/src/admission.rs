@@ -20,8 +20,8 @@ use pushrail_model::limits::{IMPORT_BYTES_MAX, REQUEST_BYTES_MAX};
 use pushrail_raft::port::ClientConnection;
 use tonic::Status;
 
-use crate::admission::body::{Framing, GRPC_PREFIX_BYTES};
-use crate::auth::{Caller, Guard, address_of};
+use crate::admission::body::{BodyFraming, GRPC_PREFIX_BYTES};
+use crate::auth::{AuthGuard, Caller, remote_address};
 use crate::operations::error::ApiError;
 use crate::operations::status;
 
@@ -43,26 +43,26 @@ pub(crate) const OPEN_REQUEST_BYTES_MAX: usize = 4 * 1024;
 /// A request's API key is checked again if this much time has passed since the last check. An earlier check is
 /// unnecessary, because revoking a key takes longer than this. A revocation that began after the last check cannot have
 /// finished yet.
-const RECHECK: Duration = Duration::from_millis(10);
+const KEY_RECHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Admits requests. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Admission {
-    pub(crate) guard: Guard,
+pub(crate) struct AdmissionControl {
+    pub(crate) guard: AuthGuard,
     in_flight: FairShareLimiter,
 }
 
 /// An authorized caller. The HTTP API serves a request by making a gRPC call within the same process. It attaches this
 /// value to that call to show that the request is already authorized and that its memory is reserved.
 #[derive(Clone)]
-pub(crate) struct Admitted {
+pub(crate) struct AdmittedCaller {
     /// The caller, or `None` if this node requires no API keys.
     caller: Option<Caller>,
     checked: Instant,
 }
 
-impl Admission {
-    pub(crate) fn new(guard: Guard) -> Self {
+impl AdmissionControl {
+    pub(crate) fn new(guard: AuthGuard) -> Self {
         Self {
             guard,
             in_flight: FairShareLimiter::new(IN_FLIGHT_BYTES_MAX),
@@ -70,7 +70,11 @@ impl Admission {
     }
 
     /// Checks the key and the role for the gRPC method at `path`, and reserves memory for the request.
-    pub(crate) fn admit(&self, path: &str, request: &Parts) -> Result<(Admitted, FairSharePermit), Status> {
+    pub(crate) fn admit(
+        &self,
+        path: &str,
+        request: &Parts,
+    ) -> Result<(AdmittedCaller, FairSharePermit), Status> {
         let admitted = self.authorize(path, request)?;
         let share = self.reserve(admitted.caller.as_ref(), request)?;
         Ok((admitted, share))
@@ -82,7 +86,7 @@ impl Admission {
         caller: Option<&Caller>,
         request: &Parts,
     ) -> Result<FairSharePermit, Status> {
-        let holder = caller.map(Caller::holder);
+        let holder = caller.map(Caller::resource_holder);
         match (request.extensions.get::<ClientConnection>(), &holder) {
             (Some(client), Some(holder)) => client.identify(holder),
             (Some(client), None) => client.identify_by_address(),
@@ -91,26 +95,31 @@ impl Admission {
         let share = self
             .in_flight
             .try_acquire(&holder.unwrap_or_default(), REQUEST_OVERHEAD_BYTES);
-        share.ok_or_else(|| status::write(body::BUSY))
+        share.ok_or_else(|| status::from_write_error(body::BUSY))
     }
 
-    fn authorize(&self, path: &str, request: &Parts) -> Result<Admitted, Status> {
+    fn authorize(&self, path: &str, request: &Parts) -> Result<AdmittedCaller, Status> {
         let checked = Instant::now();
         let caller = self.guard.authorize(path, request)?;
-        Ok(Admitted { caller, checked })
+        Ok(AdmittedCaller { caller, checked })
     }
 
-    fn refresh(&self, admitted: Admitted, path: &str, request: &Parts) -> Result<Admitted, Status> {
-        match admitted.checked.elapsed() < RECHECK {
+    fn reauthorize_if_stale(
+        &self,
+        admitted: AdmittedCaller,
+        path: &str,
+        request: &Parts,
+    ) -> Result<AdmittedCaller, Status> {
+        match admitted.checked.elapsed() < KEY_RECHECK_INTERVAL {
             true => Ok(admitted),
             false => self.authorize(path, request),
         }
     }
 
-    async fn call(&self, request: Request, next: Next) -> Result<Response<Body>, Status> {
+    async fn admit_and_forward(&self, request: Request, next: Next) -> Result<Response<Body>, Status> {
         let (mut head, body) = request.into_parts();
         let path = head.uri.path().to_owned();
-        let (admitted, mut share) = match head.extensions.remove::<Admitted>() {
+        let (admitted, mut share) = match head.extensions.remove::<AdmittedCaller>() {
             Some(admitted) => (admitted, None),
             None => self
                 .admit(&path, &head)
@@ -119,32 +128,35 @@ impl Admission {
         let Some(method) = access::method(&path) else {
             return Ok(next.run(Request::from_parts(head, Body::empty())).await);
         };
-        let body = body::read(body, Framing::Grpc, bytes_max(method), share.as_mut()).await;
-        let body = body.map_err(status::write)?;
-        let Admitted { caller, checked } = self.refresh(admitted, &path, &head)?;
-        let message = message(&body)?;
+        let body = body::read(body, BodyFraming::Grpc, request_bytes_max(method), share.as_mut()).await;
+        let body = body.map_err(status::from_write_error)?;
+        let AdmittedCaller { caller, checked } = self.reauthorize_if_stale(admitted, &path, &head)?;
+        let message = parse_grpc_frame(&body)?;
         shape::check_message(&method.input, message)
-            .map_err(|error| status::write(ApiError::invalid(&error.field, error.why)))?;
+            .map_err(|error| status::from_write_error(ApiError::invalid(&error.field, error.why)))?;
         let mut recheck = None;
         if let Some(caller) = caller {
-            caller
-                .may_name(method, message)
-                .map_err(|error| self.guard.deny_caller(&caller, &path, address_of(&head), error))?;
+            caller.check_request_tenant(method, message).map_err(|error| {
+                self.guard
+                    .deny_caller(&caller, &path, remote_address(&head), error)
+            })?;
             recheck = (method.access == Access::Read).then(|| head.clone());
             head.extensions.insert(caller);
         }
         let response = next.run(Request::from_parts(head, Body::from(body))).await;
         // A read call can wait for new events, so check the API key again. The caller must not see events that arrived
         // after its key was revoked.
-        if let Some(head) = recheck.filter(|_| checked.elapsed() >= RECHECK) {
-            self.guard.caller(&head).map_err(status::read)?;
+        if let Some(head) = recheck.filter(|_| checked.elapsed() >= KEY_RECHECK_INTERVAL) {
+            self.guard
+                .authenticate_request(&head)
+                .map_err(status::from_read_error)?;
         }
         Ok(response)
     }
 }
 
 /// Returns the size limit of a method's encoded request.
-pub(crate) fn bytes_max(method: &Method) -> usize {
+pub(crate) fn request_bytes_max(method: &Method) -> usize {
     match method.access {
         Access::Publish => REQUEST_BYTES_MAX,
         _ if method.has_sample => SAMPLE_REQUEST_BYTES_MAX,
@@ -163,18 +175,22 @@ pub(crate) fn bytes_max(method: &Method) -> usize {
 }
 
 /// Runs the admission checks on a gRPC call, and passes the call to its service if they succeed.
-pub(crate) async fn grpc(State(admission): State<Admission>, request: Request, next: Next) -> Response<Body> {
+pub(crate) async fn grpc_middleware(
+    State(admission): State<AdmissionControl>,
+    request: Request,
+    next: Next,
+) -> Response<Body> {
     let path = request.uri().path();
-    let called = if path.starts_with("/pushrail.") {
-        admission.call(request, next).await
+    let result = if path.starts_with("/pushrail.") {
+        admission.admit_and_forward(request, next).await
     } else if path.starts_with("/grpc.health.") {
-        health_check(request, next).await
+        forward_health_check(request, next).await
     } else {
         // Reflection is a streaming call, so its body is not read here. The reflection service limits the message size
         // itself.
         Ok(next.run(request).await)
     };
-    called.unwrap_or_else(|status| {
+    result.unwrap_or_else(|status| {
         // Include this node's id in errors. When another node checks a new member's address, it calls without an API
         // key. Even if that call is rejected, the caller must learn which node responded.
         let mut response = status.into_http();
@@ -185,15 +201,15 @@ pub(crate) async fn grpc(State(admission): State<Admission>, request: Request, n
     })
 }
 
-async fn health_check(request: Request, next: Next) -> Result<Response<Body>, Status> {
+async fn forward_health_check(request: Request, next: Next) -> Result<Response<Body>, Status> {
     let (head, body) = request.into_parts();
-    let body = body::read(body, Framing::Grpc, OPEN_REQUEST_BYTES_MAX, None).await;
-    let body = Body::from(body.map_err(status::read)?);
+    let body = body::read(body, BodyFraming::Grpc, OPEN_REQUEST_BYTES_MAX, None).await;
+    let body = Body::from(body.map_err(status::from_read_error)?);
     Ok(next.run(Request::from_parts(head, body)).await)
 }
 
 /// Returns the message in a gRPC request body. The body must contain exactly one message.
-fn message(body: &Bytes) -> Result<&[u8], Status> {
+fn parse_grpc_frame(body: &Bytes) -> Result<&[u8], Status> {
     match body.split_first_chunk::<GRPC_PREFIX_BYTES>() {
         Some(([0, length @ ..], message))
             if u32::try_from(message.len()) == Ok(u32::from_be_bytes(*length)) =>
@@ -215,9 +231,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fuzz_a_frame_is_accepted_only_with_exactly_one_message() {
+    fn fuzz_frame_needs_exactly_one_message() {
         Fuzzer::new([b"\0\0\0\0\x06\n\x04acme"]).cases(500).run(|input| {
-            if let Ok(message) = message(&Bytes::copy_from_slice(input)) {
+            if let Ok(message) = parse_grpc_frame(&Bytes::copy_from_slice(input)) {
                 let length = u32::try_from(message.len()).unwrap().to_be_bytes();
                 assert_eq!([&[0], &length[..], message].concat(), input);
             }

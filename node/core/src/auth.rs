@@ -27,16 +27,16 @@ use tonic::transport::server::TcpConnectInfo;
 use crate::auth::denied::DeniedRequests;
 use crate::auth::sessions::SessionToken;
 use crate::keyring::Keyring;
-use crate::keyring::api_secret::{self, Secret};
+use crate::keyring::api_secret::{self, ApiKeySecret};
 use crate::metrics::DENIED_TOTAL;
 use crate::operations::error::ApiError;
 use crate::operations::status;
-use crate::sign_on::roles::Roles;
+use crate::sign_on::roles::RoleMapping;
 
 /// The minimum length of the bootstrap key. A shorter key could be guessed, and is ignored.
 const BOOTSTRAP_LENGTH_MIN: usize = 20;
 /// The name of a caller that uses the bootstrap key.
-const BOOTSTRAP: &str = "bootstrap";
+const BOOTSTRAP_CALLER_NAME: &str = "bootstrap";
 
 /// A caller with a valid key.
 #[derive(Clone)]
@@ -53,33 +53,33 @@ pub(crate) struct Caller {
 
 /// Authenticates and authorizes calls. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Guard(Arc<Inner>);
+pub(crate) struct AuthGuard(Arc<AuthGuardInner>);
 
-struct Inner {
+struct AuthGuardInner {
     replica: Replica,
-    is_on: bool,
+    is_enabled: bool,
     bootstrap_key_file: Option<PathBuf>,
     denied: DeniedRequests,
     /// Secrets that are mixed into session signatures, so that the key hashes on a disk or in a backup are not enough
     /// to forge a session.
     session_secrets: Vec<u128>,
     /// The roles of people who use single sign-on, or `None` if it is off.
-    sign_on_roles: Option<Roles>,
+    sign_on_roles: Option<RoleMapping>,
 }
 
-impl Guard {
+impl AuthGuard {
     /// Returns the cluster's data format, or the first format if the state cannot be read.
     pub(crate) fn data_format(&self) -> u32 {
         pushrail_machine::query::format(&self.0.replica.view()).unwrap_or(pushrail_model::format::FORMAT_V1)
     }
 
-    /// Creates a guard, which requires API keys if `is_on` is true.
+    /// Creates a guard, which requires API keys if `is_enabled` is true.
     pub(crate) fn new(
         replica: Replica,
-        is_on: bool,
+        is_enabled: bool,
         bootstrap_key_file: Option<&Path>,
         keyring: &Keyring,
-        sign_on_roles: Option<Roles>,
+        sign_on_roles: Option<RoleMapping>,
     ) -> Self {
         let key = bootstrap_key_file.and_then(|file| std::fs::read_to_string(file).ok());
         if key.is_some_and(|key| key.trim().len() < BOOTSTRAP_LENGTH_MIN) {
@@ -88,13 +88,13 @@ impl Guard {
                  characters"
             );
         }
-        Self(Arc::new(Inner {
+        Self(Arc::new(AuthGuardInner {
             replica,
-            is_on,
+            is_enabled,
             bootstrap_key_file: bootstrap_key_file.map(Path::to_path_buf),
             denied: DeniedRequests::default(),
             sign_on_roles,
-            session_secrets: if keyring.seals() {
+            session_secrets: if keyring.can_seal() {
                 keyring.session_secrets()
             } else {
                 vec![0]
@@ -103,32 +103,32 @@ impl Guard {
     }
 
     /// Whether callers need a key.
-    pub(crate) fn is_on(&self) -> bool {
-        self.0.is_on
+    pub(crate) fn is_enabled(&self) -> bool {
+        self.0.is_enabled
     }
 
     /// Periodically writes the counts of denied requests to the replicated state, until the future is dropped.
-    pub(crate) async fn record(self) {
-        self.0.denied.record(&self.0.replica).await;
+    pub(crate) async fn run_denial_recorder(self) {
+        self.0.denied.flush_periodically(&self.0.replica).await;
     }
 
     /// Writes the counts of denied requests that are so far only in memory to the replicated state.
-    pub(crate) async fn flush(&self) {
+    pub(crate) async fn flush_denials(&self) {
         self.0.denied.flush(&self.0.replica).await;
     }
 
     /// Checks the API key of a request to the metrics endpoint. Unlike other checks, this one works without a lease,
     /// because monitoring must be able to read a node that is cut off from the majority. This is safe because the
     /// metrics contain no tenant ids.
-    pub(crate) fn allows_metrics(&self, headers: &HeaderMap) -> Result<(), ApiError> {
-        if !self.0.is_on {
+    pub(crate) fn authorize_metrics(&self, headers: &HeaderMap) -> Result<(), ApiError> {
+        if !self.0.is_enabled {
             return Ok(());
         }
         let now = self.0.replica.lease().state_now();
-        let caller = self.identify(bearer(headers)?, |id| self.stored_at(id, now))?;
+        let caller = self.authenticate_key_with(bearer_token(headers)?, |id| self.load_caller_at(id, now))?;
         match caller.role == Role::Metrics {
             true => Ok(()),
-            false => caller.may(Access::Operate),
+            false => caller.check_access(Access::Operate),
         }
     }
 
@@ -140,11 +140,13 @@ impl Guard {
         address: Option<SocketAddr>,
         error: ApiError,
     ) -> Status {
-        let status = status::write(error.clone());
+        let status = status::from_write_error(error.clone());
         if error != ApiError::KeysUnconfirmed {
-            counter!(DENIED_TOTAL, "reason" => status::reason(&error).name).increment(1);
+            counter!(DENIED_TOTAL, "reason" => status::error_reason(&error).name).increment(1);
             let address = address.map(|address| address.to_string()).unwrap_or_default();
-            self.0.denied.count(key, method, &address, status.message());
+            self.0
+                .denied
+                .count_denial(key, method, &address, status.message());
         }
         status
     }
@@ -164,25 +166,25 @@ impl Guard {
     /// `None` if the request needs no authentication.
     pub(crate) fn authorize(&self, path: &str, request: &Parts) -> Result<Option<Caller>, Status> {
         // A portal session is limited to its tenant even if the node requires no keys.
-        if !self.0.is_on && request.extensions.get::<SessionToken>().is_none() {
+        if !self.0.is_enabled && request.extensions.get::<SessionToken>().is_none() {
             return Ok(None);
         }
-        let address = address_of(request);
-        let caller = self.caller(request);
+        let address = remote_address(request);
+        let caller = self.authenticate_request(request);
         let caller = caller.map_err(|error| self.deny(None, method_name(path), address, error))?;
         let needed = access::method(path).map_or(Access::Unspecified, |method| method.access);
-        match caller.may(needed) {
+        match caller.check_access(needed) {
             Ok(()) => Ok(Some(caller)),
             Err(error) => Err(self.deny_caller(&caller, path, address, error)),
         }
     }
 
     /// Returns the caller that a request's session or API key identifies.
-    pub(crate) fn caller(&self, request: &Parts) -> Result<Caller, ApiError> {
+    pub(crate) fn authenticate_request(&self, request: &Parts) -> Result<Caller, ApiError> {
         if let Some(SessionToken(token)) = request.extensions.get() {
-            return self.session(token).map(|(_, caller)| caller);
+            return self.verify_session(token).map(|(_, caller)| caller);
         }
-        self.owner_of(bearer(&request.headers)?)
+        self.authenticate_key(bearer_token(&request.headers)?)
     }
 
     /// This node's id.
@@ -190,38 +192,38 @@ impl Guard {
         self.0.replica.node()
     }
 
-    fn owner_of(&self, key: &str) -> Result<Caller, ApiError> {
-        self.identify(key, |id| self.stored(id))
+    fn authenticate_key(&self, key: &str) -> Result<Caller, ApiError> {
+        self.authenticate_key_with(key, |id| self.load_caller(id))
     }
 
-    fn identify(
+    fn authenticate_key_with(
         &self,
         key: &str,
         find: impl FnOnce(&ApiKeyId) -> Result<Caller, ApiError>,
     ) -> Result<Caller, ApiError> {
         if self
-            .bootstrap_key()
-            .is_some_and(|expected| api_secret::is_same(&expected, key))
+            .read_bootstrap_key()
+            .is_some_and(|expected| api_secret::secrets_match(&expected, key))
         {
             return Ok(Caller::bootstrap(api_secret::hash(key)));
         }
-        let secret = Secret::parse(key).ok_or(ApiError::KeyInvalid)?;
+        let secret = ApiKeySecret::parse(key).ok_or(ApiError::KeyInvalid)?;
         let caller = find(secret.id())?;
         secret
-            .fits(caller.key_hash)
+            .matches_hash(caller.key_hash)
             .then_some(caller)
             .ok_or(ApiError::KeyInvalid)
     }
 
     /// Returns the caller that the API key with this id identifies, if the key is still valid.
-    fn stored(&self, id: &ApiKeyId) -> Result<Caller, ApiError> {
+    fn load_caller(&self, id: &ApiKeyId) -> Result<Caller, ApiError> {
         // Order: check the lease before reading the API key. While this node holds a lease, its state includes every
         // acknowledged revocation.
-        self.stored_at(id, self.confirmed_now()?)
+        self.load_caller_at(id, self.now_under_lease()?)
     }
 
-    /// Like `stored`, but does not require a lease, so it may miss a recent revocation.
-    fn stored_at(&self, id: &ApiKeyId, now: Timestamp) -> Result<Caller, ApiError> {
+    /// Like `load_caller`, but does not require a lease, so it may miss a recent revocation.
+    fn load_caller_at(&self, id: &ApiKeyId, now: Timestamp) -> Result<Caller, ApiError> {
         let view = self.0.replica.view();
         let key = api_keys::find(&view, id)?;
         // Until a restored cluster is resumed, API keys from before the restore are rejected. Unknown keys get the same
@@ -245,7 +247,7 @@ impl Guard {
     }
 
     /// Returns the current time on the replicated state's clock, or an error if this node holds no lease.
-    fn confirmed_now(&self) -> Result<Timestamp, ApiError> {
+    fn now_under_lease(&self) -> Result<Timestamp, ApiError> {
         let lease = self.0.replica.lease();
         lease
             .is_held()
@@ -254,7 +256,7 @@ impl Guard {
     }
 
     /// Reads the bootstrap key from its file on every call, so that deleting the file revokes the key.
-    fn bootstrap_key(&self) -> Option<String> {
+    fn read_bootstrap_key(&self) -> Option<String> {
         let text = std::fs::read_to_string(self.0.bootstrap_key_file.as_deref()?).ok()?;
         Some(text.trim().to_owned()).filter(|key| key.len() >= BOOTSTRAP_LENGTH_MIN)
     }
@@ -263,7 +265,7 @@ impl Guard {
 impl Caller {
     fn bootstrap(key_hash: u128) -> Self {
         Self {
-            name: BOOTSTRAP.to_owned(),
+            name: BOOTSTRAP_CALLER_NAME.to_owned(),
             key: None,
             key_hash,
             role: Role::Admin,
@@ -273,7 +275,7 @@ impl Caller {
 
     /// Returns the name under which this node tracks the resources that the caller uses. The name identifies the
     /// caller's tenant, or the caller's API key if that key is valid for all tenants.
-    pub(crate) fn holder(&self) -> String {
+    pub(crate) fn resource_holder(&self) -> String {
         match &self.tenant {
             Some(tenant) => tenant.to_string(),
             // A tenant id never contains a space, so this name cannot collide with a tenant's.
@@ -282,54 +284,57 @@ impl Caller {
     }
 
     /// Checks that an encoded request refers only to the caller's own tenant.
-    pub(crate) fn may_name(&self, method: &Method, request: &[u8]) -> Result<(), ApiError> {
-        let Some(own) = self.tenant.as_ref().filter(|_| method.access != Access::Anybody) else {
+    pub(crate) fn check_request_tenant(&self, method: &Method, request: &[u8]) -> Result<(), ApiError> {
+        let Some(own_tenant) = self.tenant.as_ref().filter(|_| method.access != Access::Anybody) else {
             return Ok(());
         };
         let tenants = method.tenants(request);
         let tenants = tenants
             .ok_or_else(|| ApiError::invalid("request", "is not a valid request message for this method"))?;
         let is_own =
-            |named: &String| named == own.as_str() || (named.is_empty() && method.is_tenant_optional);
+            |named: &String| named == own_tenant.as_str() || (named.is_empty() && method.is_tenant_optional);
         match tenants.iter().all(is_own) {
             true => Ok(()),
             // The error is the same whether the other tenant exists or not.
-            false => Err(ApiError::ForeignTenant { own: own.to_string() }),
+            false => Err(ApiError::ForeignTenant {
+                own_tenant: own_tenant.to_string(),
+            }),
         }
     }
 
     /// Whether the caller may read this tenant's data.
-    pub(crate) fn reads(&self, tenant: &TenantId) -> bool {
-        self.may(Access::Read).is_ok() && self.tenant.as_ref().is_none_or(|own| own == tenant)
+    pub(crate) fn can_read(&self, tenant: &TenantId) -> bool {
+        self.check_access(Access::Read).is_ok()
+            && self.tenant.as_ref().is_none_or(|own_tenant| own_tenant == tenant)
     }
 
     /// Whether the caller may see information about the cluster itself, in addition to tenant data.
-    pub(crate) fn operates(&self) -> bool {
-        self.may(Access::Operate).is_ok()
+    pub(crate) fn can_view_cluster(&self) -> bool {
+        self.check_access(Access::Operate).is_ok()
     }
 
     /// Checks that the caller's role allows this access. The check that limits a caller to its own tenant is in
-    /// `may_name`.
-    fn may(&self, access: Access) -> Result<(), ApiError> {
+    /// `check_request_tenant`.
+    fn check_access(&self, access: Access) -> Result<(), ApiError> {
         let role = self.role;
-        let operates = matches!(role, Role::Admin | Role::Operator);
+        let is_operator = matches!(role, Role::Admin | Role::Operator);
         let allowed = match access {
             Access::Unspecified => role == Role::Admin,
             Access::Anybody => !matches!(role, Role::Metrics | Role::Backup),
-            Access::Publish => operates || matches!(role, Role::Tenant | Role::Publisher | Role::Backend),
-            Access::Read => operates || matches!(role, Role::Tenant | Role::Reader),
-            Access::ReadAll => operates || (role == Role::Reader && self.tenant.is_none()),
-            Access::Write => operates || role == Role::Tenant,
-            Access::CreateLink => operates || matches!(role, Role::Tenant | Role::Backend),
-            Access::CreateTenant => operates || role == Role::Backend,
-            Access::Operate => operates,
+            Access::Publish => is_operator || matches!(role, Role::Tenant | Role::Publisher | Role::Backend),
+            Access::Read => is_operator || matches!(role, Role::Tenant | Role::Reader),
+            Access::ReadAll => is_operator || (role == Role::Reader && self.tenant.is_none()),
+            Access::Write => is_operator || role == Role::Tenant,
+            Access::CreateLink => is_operator || matches!(role, Role::Tenant | Role::Backend),
+            Access::CreateTenant => is_operator || role == Role::Backend,
+            Access::Operate => is_operator,
             Access::Backup => matches!(role, Role::Admin | Role::Backup),
         };
         match allowed {
             true => Ok(()),
             false => Err(ApiError::NotAllowed {
                 key: self.name.clone(),
-                why: match role {
+                reason: match role {
                     Role::Admin | Role::Operator => {
                         "can manage all tenants, but not the cluster or its API keys"
                     }
@@ -349,9 +354,9 @@ impl Caller {
 }
 
 /// Returns the bearer token in these headers.
-fn bearer(headers: &HeaderMap) -> Result<&str, ApiError> {
-    let given = headers.get(AUTHORIZATION).ok_or(ApiError::KeyRequired)?;
-    let text = given.to_str().unwrap_or_default();
+fn bearer_token(headers: &HeaderMap) -> Result<&str, ApiError> {
+    let header = headers.get(AUTHORIZATION).ok_or(ApiError::KeyRequired)?;
+    let text = header.to_str().unwrap_or_default();
     let (scheme, text) = text.split_once(' ').unwrap_or_default();
     if !scheme.eq_ignore_ascii_case("bearer") {
         return Err(ApiError::KeyRequired);
@@ -369,7 +374,7 @@ fn method_name(path: &str) -> &str {
 }
 
 /// The address that a request came from.
-pub(crate) fn address_of(request: &Parts) -> Option<SocketAddr> {
+pub(crate) fn remote_address(request: &Parts) -> Option<SocketAddr> {
     request.extensions.get::<TcpConnectInfo>()?.remote_addr
 }
 

@@ -22,25 +22,25 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{debug, error, info, warn};
 
-use crate::certificates::load::{ClientSide, PeerSide};
-use crate::certificates::refusal::{Port, refuse};
-use crate::certificates::reminder::{End, Notice, Reminder};
-use crate::certificates::trust::Distrust;
-use crate::certificates::watch::{Change, Side as _, Watched};
-use crate::config::tls::{NamedFile, TlsConfig};
+use crate::certificates::load::{ClientPortTls, PeerPortTls};
+use crate::certificates::plaintext::{ClientPort, reject_plaintext};
+use crate::certificates::reminder::{CertificateExpiration, ExpiryNotice, ExpiryReminder};
+use crate::certificates::trust::TrustError;
+use crate::certificates::watch::{ReloadResult, ReloadableTls as _, WatchedFiles};
+use crate::config::tls::{ConfiguredFile, TlsConfig};
 use crate::convert::rfc3339;
 use crate::metrics::CERTIFICATE_END_TIMESTAMP_SECONDS;
-use crate::telemetry::chain;
+use crate::telemetry::error_chain;
 
+pub mod generate;
 mod load;
-pub mod make;
-pub(crate) mod refusal;
+pub(crate) mod plaintext;
 mod reminder;
 pub mod trust;
 mod watch;
 
 /// How often the certificate files are checked. A change applies once two consecutive checks find the same contents.
-const INTERVAL: Duration = Duration::from_secs(1);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A certificate cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -57,56 +57,56 @@ pub enum CertificateError {
         source: std::io::Error,
     },
     /// A file has invalid contents.
-    #[error("{key} {path} must contain {what} in PEM format: {why}")]
+    #[error("{key} {path} must contain {expected} in PEM format: {reason}")]
     Content {
         /// The configuration key that names the file.
         key: &'static str,
         /// The file's path.
         path: PathBuf,
         /// A description of the expected contents.
-        what: &'static str,
+        expected: &'static str,
         /// The cause.
-        why: String,
+        reason: String,
     },
     /// The certificate and key do not match, or cannot be used for TLS.
-    #[error("{key} {path} cannot be used with its private key: {why}")]
+    #[error("{key} {path} cannot be used with its private key: {reason}")]
     Pair {
         /// The configuration key that names the certificate.
         key: &'static str,
         /// The certificate file's path.
         path: PathBuf,
         /// The cause.
-        why: String,
+        reason: String,
     },
     /// The other nodes would not accept the certificate.
-    #[error("other nodes would reject {key} {path}: {why}")]
+    #[error("other nodes would reject {key} {path}: {reason}")]
     Untrusted {
         /// The configuration key that names the certificate.
         key: &'static str,
         /// The certificate file's path.
         path: PathBuf,
         /// The cause.
-        why: String,
+        reason: String,
     },
 }
 
 impl CertificateError {
     /// Returns the error for the certificate, which is the first of `files`.
-    fn untrusted(files: &[NamedFile<'_>], why: String) -> Self {
+    fn untrusted(files: &[ConfiguredFile<'_>], reason: String) -> Self {
         let file = files
             .first()
             .expect("the list of files should start with the certificate");
         Self::Untrusted {
             key: file.key,
             path: file.path.to_owned(),
-            why,
+            reason,
         }
     }
 }
 
 /// A certificate that has expired or is about to. Each variant holds a message for the operator.
 #[derive(Debug)]
-pub enum Expiring {
+pub enum ExpiryWarning {
     /// The certificate expires within 14 days.
     Soon(String),
     /// The certificate has expired.
@@ -114,77 +114,79 @@ pub enum Expiring {
 }
 
 /// The certificates of a running node.
-pub struct Certificates {
-    client: Option<Watched<ClientSide>>,
-    peer: Option<Watched<PeerSide>>,
+pub struct NodeCertificates {
+    client: Option<WatchedFiles<ClientPortTls>>,
+    peer: Option<WatchedFiles<PeerPortTls>>,
     accept_plain: bool,
-    reminder: Reminder,
+    reminder: ExpiryReminder,
 }
 
-impl Certificates {
+impl NodeCertificates {
     /// Reads all certificates that the configuration names.
     pub fn load(config: &TlsConfig) -> Result<Self, CertificateError> {
-        let client = config.client_files().map(|files| Watched::start(&files));
+        let client = config.client_files().map(|files| WatchedFiles::start(&files));
         let peer = config.peer_files().map(|files| {
-            let peer = Watched::<PeerSide>::start(&files)?;
+            let peer = WatchedFiles::<PeerPortTls>::start(&files)?;
             match peer.current().verify(None) {
                 // A certificate outside its validity period does not prevent startup, because the clock may be wrong
-                // while a machine boots. If the certificate has really expired, `remind` logs an error.
-                Ok(()) | Err(Distrust::Time(_)) => Ok(peer),
-                Err(why) => Err(CertificateError::untrusted(&files, why.to_string())),
+                // while a machine boots. If the certificate has really expired, `log_expiry_reminders` logs an error.
+                Ok(()) | Err(TrustError::Time(_)) => Ok(peer),
+                Err(reason) => Err(CertificateError::untrusted(&files, reason.to_string())),
             }
         });
         let certificates = Self {
             client: client.transpose()?,
             peer: peer.transpose()?,
             accept_plain: config.accept_plain,
-            reminder: Reminder::default(),
+            reminder: ExpiryReminder::default(),
         };
-        certificates.record_ends();
+        certificates.record_expiry_metrics();
         Ok(certificates)
     }
 
     /// Returns the certificates that have expired at `now`, or are about to.
-    pub fn expiring(&self, now: Timestamp) -> Vec<Expiring> {
-        let describe = |end: &End| {
-            let (key, path, at) = (end.key, end.path.display(), rfc3339(end.at));
-            Some(match reminder::of(end.at, now)? {
-                Notice::Soon(_) => Expiring::Soon(format!("a certificate in {key} {path} expires at {at}")),
-                Notice::Ended(_) => {
-                    Expiring::Expired(format!("a certificate in {key} {path} expired at {at}"))
+    pub fn expiry_warnings(&self, now: Timestamp) -> Vec<ExpiryWarning> {
+        let describe = |expiration: &CertificateExpiration| {
+            let (key, path, at) = (expiration.key, expiration.path.display(), rfc3339(expiration.at));
+            Some(match reminder::notice_for_expiry(expiration.at, now)? {
+                ExpiryNotice::Soon(_) => {
+                    ExpiryWarning::Soon(format!("a certificate in {key} {path} expires at {at}"))
+                }
+                ExpiryNotice::Expired(_) => {
+                    ExpiryWarning::Expired(format!("a certificate in {key} {path} expired at {at}"))
                 }
             })
         };
-        self.ends().filter_map(describe).collect()
+        self.expirations().filter_map(describe).collect()
     }
 
     /// Returns the TLS settings of the gRPC port.
-    pub(crate) fn grpc_port(&self, node: NodeId) -> Option<PortTls> {
+    pub(crate) fn grpc_port_tls(&self, node: NodeId) -> Option<PortTls> {
         let client = self.client.as_ref()?;
-        Some(self.port(&client.current().grpc, node, Port::Grpc))
+        Some(self.port_tls(&client.current().grpc, node, ClientPort::Grpc))
     }
 
     /// Returns the TLS settings of the HTTP port.
-    pub(crate) fn http_port(&self, node: NodeId) -> Option<PortTls> {
+    pub(crate) fn http_port_tls(&self, node: NodeId) -> Option<PortTls> {
         let client = self.client.as_ref()?;
-        Some(self.port(&client.current().http, node, Port::Http))
+        Some(self.port_tls(&client.current().http, node, ClientPort::Http))
     }
 
-    fn port(&self, config: &Arc<ArcSwap<ServerConfig>>, node: NodeId, port: Port) -> PortTls {
+    fn port_tls(&self, config: &Arc<ArcSwap<ServerConfig>>, node: NodeId, port: ClientPort) -> PortTls {
         PortTls {
             config: Arc::clone(config),
             plain: match self.accept_plain {
-                true => PlaintextClientPolicy::Served(port.kind()),
-                false => {
-                    PlaintextClientPolicy::Rejected(Arc::new(move |request| refuse(request, node, port)))
-                }
+                true => PlaintextClientPolicy::Served(port.metric_label()),
+                false => PlaintextClientPolicy::Rejected(Arc::new(move |request| {
+                    reject_plaintext(request, node, port)
+                })),
             },
             failed: Arc::new(|caller, error| debug!(%caller, %error, "TLS connection failed")),
         }
     }
 
     /// Returns the settings for mutual TLS between nodes.
-    pub(crate) fn peers(&self) -> Option<PeerTls> {
+    pub(crate) fn peer_tls(&self) -> Option<PeerTls> {
         let peer = self.peer.as_ref()?.current();
         Some(PeerTls {
             server: Arc::clone(&peer.server),
@@ -197,84 +199,92 @@ impl Certificates {
     }
 
     /// Reloads the files when they change, until the future is dropped.
-    pub(crate) async fn follow(mut self, replica: Replica, clock: Arc<dyn Clock>) {
+    pub(crate) async fn watch_files(mut self, replica: Replica, clock: Arc<dyn Clock>) {
         while self.client.is_some() || self.peer.is_some() {
             replica.report_certificates(self.expiry());
-            sleep(INTERVAL).await;
+            sleep(RELOAD_INTERVAL).await;
             let (now, host) = (clock.wall(), peer_host(&replica));
             // Read the files on a blocking thread, because they may be on a slow disk.
-            let looked = spawn_blocking(move || {
-                self.look(host.as_deref());
-                self.record_ends();
-                self.remind(now);
+            let reload_task = spawn_blocking(move || {
+                self.reload_changed(host.as_deref());
+                self.record_expiry_metrics();
+                self.log_expiry_reminders(now);
                 self
             });
-            let Some(back) = propagate_panic(looked.await) else {
+            let Some(reloaded) = propagate_panic(reload_task.await) else {
                 return;
             };
-            self = back;
+            self = reloaded;
         }
         std::future::pending().await
     }
 
-    fn look(&mut self, host: Option<&str>) {
-        let trusted = |new: &PeerSide, _: &[Vec<u8>]| new.verify(host).map_err(|why| why.to_string());
-        let peer = self.peer.as_mut().map(|files| files.look(trusted));
+    fn reload_changed(&mut self, host: Option<&str>) {
+        let trusted =
+            |new: &PeerPortTls, _: &[Vec<u8>]| new.verify(host).map_err(|reason| reason.to_string());
+        let peer = self.peer.as_mut().map(|files| files.reload_if_changed(trusted));
         // If the new peer certificate was rejected, do not serve that certificate to clients either. Clients most
         // likely trust the same certificate authority as the peers do, so they would reject it too.
-        let rejected = self.peer.as_ref().and_then(Watched::unused_certificate);
-        let not_rejected = |_: &ClientSide, contents: &[Vec<u8>]| match contents.first() == rejected {
+        let rejected = self.peer.as_ref().and_then(WatchedFiles::pending_certificate);
+        let not_rejected = |_: &ClientPortTls, contents: &[Vec<u8>]| match contents.first() == rejected {
             true => Err(
                 "it is the same as the new peer certificate, which is not in use because it was rejected"
                     .to_owned(),
             ),
             false => Ok(()),
         };
-        let client = self.client.as_mut().map(|files| files.look(not_rejected));
+        let client = self
+            .client
+            .as_mut()
+            .map(|files| files.reload_if_changed(not_rejected));
         for change in [client, peer].into_iter().flatten() {
             match change {
-                Change::None => {}
-                Change::Applied(files) => info!(files, "certificates reloaded"),
-                Change::Refused(error) => {
-                    warn!(error = %chain(&error), "failed to reload certificates; the previous ones stay in use");
+                ReloadResult::None => {}
+                ReloadResult::Applied(files) => info!(files, "certificates reloaded"),
+                ReloadResult::Rejected(error) => {
+                    warn!(error = %error_chain(&error), "failed to reload certificates; the previous ones stay in use");
                 }
             }
         }
     }
 
-    fn ends(&self) -> impl Iterator<Item = &End> {
-        let client = self.client.iter().flat_map(|files| files.current().ends());
-        let peer = self.peer.iter().flat_map(|files| files.current().ends());
+    fn expirations(&self) -> impl Iterator<Item = &CertificateExpiration> {
+        let client = self.client.iter().flat_map(|files| files.current().expirations());
+        let peer = self.peer.iter().flat_map(|files| files.current().expirations());
         client.chain(peer)
     }
 
     fn expiry(&self) -> CertificateExpiry {
-        let of = |kind: &str| self.ends().find(|end| end.kind == kind).map(|end| end.at);
+        let expiry_for_kind = |kind: &str| {
+            self.expirations()
+                .find(|expiration| expiration.kind == kind)
+                .map(|expiration| expiration.at)
+        };
         CertificateExpiry {
-            api: of(load::CLIENT),
-            peer: of(load::PEER),
-            peer_ca: of(load::PEER_CA),
+            api: expiry_for_kind(load::CLIENT),
+            peer: expiry_for_kind(load::PEER),
+            peer_ca: expiry_for_kind(load::PEER_CA),
         }
     }
 
-    fn record_ends(&self) {
-        for end in self.ends() {
-            let seconds = end.at.since(Timestamp::ZERO).as_duration().as_secs_f64();
-            gauge!(CERTIFICATE_END_TIMESTAMP_SECONDS, "kind" => end.kind).set(seconds);
+    fn record_expiry_metrics(&self) {
+        for expiration in self.expirations() {
+            let seconds = expiration.at.since(Timestamp::ZERO).as_duration().as_secs_f64();
+            gauge!(CERTIFICATE_END_TIMESTAMP_SECONDS, "kind" => expiration.kind).set(seconds);
         }
     }
 
-    fn remind(&mut self, now: Timestamp) {
-        let client = self.client.iter().flat_map(|files| files.current().ends());
-        let peer = self.peer.iter().flat_map(|files| files.current().ends());
-        for end in client.chain(peer) {
-            let (setting, file) = (end.key, end.path.display());
-            match self.reminder.notice(end, now) {
+    fn log_expiry_reminders(&mut self, now: Timestamp) {
+        let client = self.client.iter().flat_map(|files| files.current().expirations());
+        let peer = self.peer.iter().flat_map(|files| files.current().expirations());
+        for expiration in client.chain(peer) {
+            let (setting, file) = (expiration.key, expiration.path.display());
+            match self.reminder.next_notice(expiration, now) {
                 None => {}
-                Some(Notice::Soon(days)) => {
+                Some(ExpiryNotice::Soon(days)) => {
                     warn!(setting, %file, days_left = days, "certificate expires soon; renew it")
                 }
-                Some(Notice::Ended(days)) => {
+                Some(ExpiryNotice::Expired(days)) => {
                     error!(setting, %file, days_ago = days, "certificate has expired; renew it")
                 }
             }
@@ -285,7 +295,7 @@ impl Certificates {
 /// Returns the host name or address that peers use to connect to this node, or `None` if the node has no peers.
 fn peer_host(replica: &Replica) -> Option<String> {
     let members = Some(replica.status().members).filter(|members| members.len() > 1)?;
-    let (_, own) = members.iter().find(|(node, _)| *node == replica.node())?;
-    let (host, _) = own.peer.rsplit_once(':')?;
+    let (_, own_member) = members.iter().find(|(node, _)| *node == replica.node())?;
+    let (host, _) = own_member.peer.rsplit_once(':')?;
     Some(host.trim_matches(['[', ']']).to_owned())
 }

@@ -13,7 +13,7 @@ use pushrail_model::ids::{NodeId, TenantId};
 use pushrail_model::limits;
 
 use crate::config::egress::EgressConfig;
-use crate::config::keys::Keys;
+use crate::config::keys::ConfigKeys;
 use crate::config::problem::ConfigError;
 use crate::config::sign_on::SignOnConfig;
 use crate::config::tls::TlsConfig;
@@ -21,10 +21,10 @@ use crate::config::tls::TlsConfig;
 pub mod egress;
 pub mod keys;
 pub mod load;
+pub mod parsers;
 pub mod problem;
 pub mod sign_on;
 pub mod tls;
-pub mod units;
 
 pub mod mask;
 
@@ -80,14 +80,14 @@ pub struct Config {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuthConfig {
     /// Whether callers need an API key.
-    pub required: KeysMode,
+    pub required: ApiKeyMode,
     /// A file with the key of the first administrator.
     pub bootstrap_key_file: Option<PathBuf>,
 }
 
 /// Whether callers need an API key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum KeysMode {
+pub enum ApiKeyMode {
     /// Keys are required if the gRPC or HTTP address is not a loopback address, unless `insecure_listen` is set.
     #[default]
     Auto,
@@ -143,7 +143,7 @@ pub struct DeliveryConfig {
     /// Networks that are allowed besides public addresses.
     pub allowed_networks: Vec<IpNet>,
     /// Networks that are always blocked, even if they are public or allowed.
-    pub refused_networks: Vec<IpNet>,
+    pub blocked_networks: Vec<IpNet>,
     /// Time limit for connecting, including TLS.
     pub connect_timeout: Duration,
     /// Time limit for a whole attempt.
@@ -157,14 +157,14 @@ pub struct CredentialsConfig {
     /// used to decrypt.
     pub keys_file: Option<PathBuf>,
     /// The keys as a comma-separated list of `id:base64`. This form is meant for an environment variable.
-    pub keys: Hidden,
+    pub keys: SecretString,
 }
 
 /// A string that is never printed by accident.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Hidden(String);
+pub struct SecretString(String);
 
-impl Hidden {
+impl SecretString {
     /// Wraps a secret string.
     pub fn new(text: String) -> Self {
         Self(text)
@@ -176,7 +176,7 @@ impl Hidden {
     }
 }
 
-impl fmt::Debug for Hidden {
+impl fmt::Debug for SecretString {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.0.is_empty() { "nothing" } else { "…" })
     }
@@ -229,101 +229,163 @@ pub struct ShutdownConfig {
 impl Config {
     /// Returns the default configuration for a node and its data directory.
     pub fn new(node: NodeId, data_dir: &Path) -> Result<Self, ConfigError> {
-        let mut keys = Keys::default();
-        keys.give("node_id", &node.to_string(), keys::Source::Program);
-        keys.give("data_dir", &data_dir.display().to_string(), keys::Source::Program);
+        let mut keys = ConfigKeys::default();
+        keys.set("node_id", &node.to_string(), keys::ValueSource::Program);
+        keys.set(
+            "data_dir",
+            &data_dir.display().to_string(),
+            keys::ValueSource::Program,
+        );
         Self::read(&mut keys)
     }
 
     /// Reads all configuration keys, in the order of `deploy/config/node.toml`.
-    pub(crate) fn read(keys: &mut Keys) -> Result<Self, ConfigError> {
-        let node_id = NodeId(keys.required("node_id", units::whole(1, u64::MAX)));
-        let data_dir = PathBuf::from(keys.required("data_dir", units::directory()));
-        let single_node = keys.take("single_node", "false", units::yes_or_no());
-        let listen = keys.take("listen", "127.0.0.1:7400", units::address()).0;
-        let peer_listen = keys.take("peer_listen", "127.0.0.1:7401", units::address()).0;
-        let http_listen = keys.take("http_listen", "127.0.0.1:7402", units::address()).0;
-        let insecure_listen = keys.take("insecure_listen", "false", units::yes_or_no());
+    pub(crate) fn read(keys: &mut ConfigKeys) -> Result<Self, ConfigError> {
+        let node_id = NodeId(keys.read_required("node_id", parsers::u64_in_range(1, u64::MAX)));
+        let data_dir = PathBuf::from(keys.read_required("data_dir", parsers::directory()));
+        let single_node = keys.read_or_default("single_node", "false", parsers::boolean());
+        let listen = keys
+            .read_or_default("listen", "127.0.0.1:7400", parsers::listen_address())
+            .0;
+        let peer_listen = keys
+            .read_or_default("peer_listen", "127.0.0.1:7401", parsers::listen_address())
+            .0;
+        let http_listen = keys
+            .read_or_default("http_listen", "127.0.0.1:7402", parsers::listen_address())
+            .0;
+        let insecure_listen = keys.read_or_default("insecure_listen", "false", parsers::boolean());
         let auth = AuthConfig {
-            required: keys.take(
+            required: keys.read_or_default(
                 "auth.required",
                 "auto",
-                units::choice(&[
-                    ("auto", KeysMode::Auto),
-                    ("on", KeysMode::On),
-                    ("off", KeysMode::Off),
+                parsers::choice(&[
+                    ("auto", ApiKeyMode::Auto),
+                    ("on", ApiKeyMode::On),
+                    ("off", ApiKeyMode::Off),
                 ]),
             ),
-            bootstrap_key_file: keys.take("auth.bootstrap_key_file", "", units::path_or_empty()),
+            bootstrap_key_file: keys.read_or_default("auth.bootstrap_key_file", "", parsers::path_or_empty()),
         };
         let sign_on = SignOnConfig::read(keys);
         let tls = TlsConfig::read(keys);
         let log = LogConfig {
-            format: keys.take(
+            format: keys.read_or_default(
                 "log.format",
                 "auto",
-                units::choice(&[
+                parsers::choice(&[
                     ("auto", LogFormat::Auto),
                     ("json", LogFormat::Json),
                     ("human", LogFormat::Human),
                 ]),
             ),
-            level: keys.take("log.level", "info,openraft=off,h2=error", units::log_level()),
+            level: keys.read_or_default("log.level", "info,openraft=off,h2=error", parsers::log_level()),
         };
         let publish = PublishConfig {
-            payload_bytes_max: keys.take(
+            payload_bytes_max: keys.read_or_default(
                 "publish.payload_bytes_max",
                 "256KiB",
-                units::size(1, limits::PAYLOAD_BYTES_HARD_MAX),
+                parsers::size_in_range(1, limits::PAYLOAD_BYTES_HARD_MAX),
             ),
         };
         let notices = NoticesConfig {
-            tenant: keys.take("notices.tenant", "", units::tenant_or_empty()),
+            tenant: keys.read_or_default("notices.tenant", "", parsers::tenant_or_empty()),
         };
         let delivery = DeliveryConfig {
-            concurrency: keys.take("delivery.concurrency", "512", units::count(1, 65_536)),
-            unrecorded_max: keys.take("delivery.unrecorded_max", "4096", units::count(1, 1_048_576)),
-            allowed_networks: keys.take("delivery.allowed_networks", "", units::networks()),
-            refused_networks: keys.take("delivery.refused_networks", "", units::networks()),
-            connect_timeout: keys.take("delivery.connect_timeout", "5s", units::duration("10ms", "60s")),
-            attempt_timeout: keys.take("delivery.attempt_timeout", "20s", units::duration("10ms", "5m")),
+            concurrency: keys.read_or_default(
+                "delivery.concurrency",
+                "512",
+                parsers::usize_in_range(1, 65_536),
+            ),
+            unrecorded_max: keys.read_or_default(
+                "delivery.unrecorded_max",
+                "4096",
+                parsers::usize_in_range(1, 1_048_576),
+            ),
+            allowed_networks: keys.read_or_default("delivery.allowed_networks", "", parsers::network_list()),
+            blocked_networks: keys.read_or_default("delivery.refused_networks", "", parsers::network_list()),
+            connect_timeout: keys.read_or_default(
+                "delivery.connect_timeout",
+                "5s",
+                parsers::duration_in_range("10ms", "60s"),
+            ),
+            attempt_timeout: keys.read_or_default(
+                "delivery.attempt_timeout",
+                "20s",
+                parsers::duration_in_range("10ms", "5m"),
+            ),
         };
         let egress = EgressConfig {
-            proxy: keys.take("egress.proxy", "", units::proxy()),
-            proxy_credentials_file: keys.take("egress.proxy_credentials_file", "", units::path_or_empty()),
-            ca_file: keys.take("egress.ca_file", "", units::path_or_empty()),
+            proxy: keys.read_or_default("egress.proxy", "", parsers::proxy_or_empty()),
+            proxy_credentials_file: keys.read_or_default(
+                "egress.proxy_credentials_file",
+                "",
+                parsers::path_or_empty(),
+            ),
+            ca_file: keys.read_or_default("egress.ca_file", "", parsers::path_or_empty()),
         };
         let credentials = CredentialsConfig {
-            keys_file: keys.take("credentials.keys_file", "", units::path_or_empty()),
-            keys: Hidden(keys.take("credentials.keys", "", units::any_text())),
+            keys_file: keys.read_or_default("credentials.keys_file", "", parsers::path_or_empty()),
+            keys: SecretString(keys.read_or_default("credentials.keys", "", parsers::unquoted_string())),
         };
         let raft = RaftConfig {
-            heartbeat: keys.take("raft.heartbeat", "100ms", units::duration("10ms", "10s")),
-            election_min: keys.take("raft.election_min", "500ms", units::duration("30ms", "60s")),
-            election_max: keys.take("raft.election_max", "900ms", units::duration("30ms", "60s")),
-            clock_bound: keys.take("raft.clock_bound", "10s", units::duration("1s", "1h")),
-            log_bytes_max: keys.take("raft.log_bytes_max", "1GiB", units::size(64 << 20, 1 << 40)),
-            log_entries_max: keys.take("raft.log_entries_max", "250000", units::whole(100, 10_000_000)),
-            erase_within: keys.take("raft.erase_within", "24h", units::duration("1s", "24h")),
-            snapshot_bytes_per_second: keys.take(
+            heartbeat: keys.read_or_default(
+                "raft.heartbeat",
+                "100ms",
+                parsers::duration_in_range("10ms", "10s"),
+            ),
+            election_min: keys.read_or_default(
+                "raft.election_min",
+                "500ms",
+                parsers::duration_in_range("30ms", "60s"),
+            ),
+            election_max: keys.read_or_default(
+                "raft.election_max",
+                "900ms",
+                parsers::duration_in_range("30ms", "60s"),
+            ),
+            clock_bound: keys.read_or_default(
+                "raft.clock_bound",
+                "10s",
+                parsers::duration_in_range("1s", "1h"),
+            ),
+            log_bytes_max: keys.read_or_default(
+                "raft.log_bytes_max",
+                "1GiB",
+                parsers::size_in_range(64 << 20, 1 << 40),
+            ),
+            log_entries_max: keys.read_or_default(
+                "raft.log_entries_max",
+                "250000",
+                parsers::u64_in_range(100, 10_000_000),
+            ),
+            erase_within: keys.read_or_default(
+                "raft.erase_within",
+                "24h",
+                parsers::duration_in_range("1s", "24h"),
+            ),
+            snapshot_bytes_per_second: keys.read_or_default(
                 "raft.snapshot_bytes_per_second",
                 "32MiB",
-                units::size(1 << 20, 1 << 40),
+                parsers::size_in_range(1 << 20, 1 << 40),
             ),
         };
         let state = StateConfig {
-            scrub_bytes_per_second: keys.take(
+            scrub_bytes_per_second: keys.read_or_default(
                 "state.scrub_bytes_per_second",
                 "1MiB",
-                units::size(0, 1 << 30),
+                parsers::size_in_range(0, 1 << 30),
             ),
-            verify_every: keys.take("state.verify_every", "24h", units::duration("0s", "8760h")),
+            verify_every: keys.read_or_default(
+                "state.verify_every",
+                "24h",
+                parsers::duration_in_range("0s", "8760h"),
+            ),
         };
         let disk = DiskConfig {
-            reserve_bytes: keys.take("disk.reserve", "1GiB", units::size(0, 1 << 50)),
+            reserve_bytes: keys.read_or_default("disk.reserve", "1GiB", parsers::size_in_range(0, 1 << 50)),
         };
         let shutdown = ShutdownConfig {
-            limit: keys.take("shutdown.limit", "25s", units::duration("0s", "10m")),
+            limit: keys.read_or_default("shutdown.limit", "25s", parsers::duration_in_range("0s", "10m")),
         };
         let config = Self {
             node_id,
@@ -347,42 +409,43 @@ impl Config {
             disk,
             shutdown,
         };
-        keys.refuse_unknown();
-        config.check_together(keys);
-        keys.done().map(|()| config)
+        keys.reject_unknown();
+        config.check_cross_key_constraints(keys);
+        keys.finish().map(|()| config)
     }
 
     /// Whether callers need an API key.
-    pub fn asks_for_keys(&self) -> bool {
+    pub fn requires_api_keys(&self) -> bool {
         let is_open = [self.listen, self.http_listen]
             .iter()
             .any(|address| !address.ip().is_loopback());
         match self.auth.required {
-            KeysMode::Auto => is_open && !self.insecure_listen,
-            KeysMode::On => true,
-            KeysMode::Off => false,
+            ApiKeyMode::Auto => is_open && !self.insecure_listen,
+            ApiKeyMode::On => true,
+            ApiKeyMode::Off => false,
         }
     }
 
     /// Checks the constraints that involve more than one configuration key.
-    fn check_together(&self, keys: &mut Keys) {
-        let listens = [
+    fn check_cross_key_constraints(&self, keys: &mut ConfigKeys) {
+        let listen_addresses = [
             ("listen", self.listen),
             ("peer_listen", self.peer_listen),
             ("http_listen", self.http_listen),
         ];
-        let are_clients_known = self.auth.required != KeysMode::Off && self.tls.protects_clients();
-        for (key, address) in listens {
+        let are_clients_authenticated =
+            self.auth.required != ApiKeyMode::Off && self.tls.requires_client_tls();
+        for (key, address) in listen_addresses {
             let is_guarded = match key {
-                "peer_listen" => self.tls.protects_peers(),
-                _ => are_clients_known,
+                "peer_listen" => self.tls.requires_peer_tls(),
+                _ => are_clients_authenticated,
             };
             if !address.ip().is_loopback() && !self.insecure_listen && !is_guarded {
                 let needed = match key {
                     "peer_listen" => "peer certificates (tls.peer_certificate_file)",
                     _ => "TLS (tls.certificate_file) and API keys (auth.required)",
                 };
-                keys.refuse(
+                keys.reject(
                     key,
                     &format!(
                         "a loopback address (127.0.0.0/8 or ::1), because the port is unprotected and anyone \
@@ -392,43 +455,46 @@ impl Config {
                 );
             }
         }
-        for (at, (key, address)) in listens.iter().enumerate() {
-            let same = listens.iter().take(at).find(|(_, other)| other == address);
-            if let Some((other, _)) = same.filter(|_| address.port() != 0) {
-                keys.refuse(key, &format!("a different address from {other}"));
+        for (at, (key, address)) in listen_addresses.iter().enumerate() {
+            let duplicate = listen_addresses
+                .iter()
+                .take(at)
+                .find(|(_, other)| other == address);
+            if let Some((other, _)) = duplicate.filter(|_| address.port() != 0) {
+                keys.reject(key, &format!("a different address from {other}"));
             }
         }
         self.tls.check(keys);
         if !self.tls.names.is_empty() && !self.generates_certificate() {
-            keys.refuse(
+            keys.reject(
                 "tls.names",
                 "no value, because only a single node without tls.certificate_file generates a certificate",
             );
         }
         sign_on::check(self, keys);
         if self.raft.election_min < 2 * self.raft.heartbeat {
-            keys.refuse("raft.election_min", "at least twice raft.heartbeat");
+            keys.reject("raft.election_min", "at least twice raft.heartbeat");
         }
         if self.raft.election_max <= self.raft.election_min {
-            keys.refuse("raft.election_max", "more than raft.election_min");
+            keys.reject("raft.election_max", "more than raft.election_min");
         }
         if self.credentials.keys_file.is_some() && !self.credentials.keys.expose().is_empty() {
-            keys.refuse(
+            keys.reject(
                 "credentials.keys",
                 "no value, because credentials.keys_file is set",
             );
         }
         if self.egress.proxy_credentials_file.is_some() && self.egress.proxy.is_none() {
-            keys.refuse(
+            keys.reject(
                 "egress.proxy_credentials_file",
                 "no value, because egress.proxy is not set",
             );
         }
         // Skip the comparison if `delivery.attempt_timeout` is invalid, because its value is then only a placeholder.
         if self.delivery.connect_timeout > self.delivery.attempt_timeout
-            && !keys.refused("delivery.attempt_timeout")
+            && !keys.has_error("delivery.attempt_timeout")
         {
-            keys.refuse("delivery.connect_timeout", "at most delivery.attempt_timeout");
+            keys.reject("delivery.connect_timeout", "at most delivery.attempt_timeout");
         }
     }
 }

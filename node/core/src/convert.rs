@@ -23,7 +23,7 @@ use pushrail_model::time::Span;
 use pushrail_model::verdict::DeathReason;
 use xxhash_rust::xxh3::xxh3_128;
 
-pub(crate) use crate::convert::attempt::attempt;
+pub(crate) use crate::convert::attempt::attempt_to_proto;
 
 /// Hashes a request, so that a retry of the same request can be recognized. The caller first clears the fields that may
 /// differ in a retry.
@@ -33,7 +33,7 @@ pub(crate) fn content_hash(request: &impl Message) -> u128 {
 }
 
 /// Converts a clock offset in microseconds. A negative offset means that the clock is behind.
-pub(crate) fn ahead(micros: i64) -> Duration {
+pub(crate) fn clock_offset_to_proto(micros: i64) -> Duration {
     Duration {
         seconds: micros / 1_000_000,
         nanos: i32::try_from(micros % 1_000_000 * 1000).unwrap_or_default(),
@@ -41,7 +41,7 @@ pub(crate) fn ahead(micros: i64) -> Duration {
 }
 
 /// Converts a tenant's retention periods to their API message. A period that is not set gets its default.
-pub(crate) fn retention(retention: &Retention) -> v1::Retention {
+pub(crate) fn retention_to_proto(retention: &Retention) -> v1::Retention {
     v1::Retention {
         attempts: span(retention.attempts()),
         events: span(retention.events()),
@@ -52,28 +52,28 @@ pub(crate) fn retention(retention: &Retention) -> v1::Retention {
 
 /// Converts the retention periods in a request. A negative duration becomes zero, which validation then rejects as out
 /// of range.
-pub(crate) fn retention_of(retention: Option<&v1::Retention>) -> Retention {
-    let said = retention.copied().unwrap_or_default();
+pub(crate) fn retention_from_proto(retention: Option<&v1::Retention>) -> Retention {
+    let message = retention.copied().unwrap_or_default();
     let span = |length: Option<Duration>| length.map(|length| span_of(&length).unwrap_or(Span::ZERO));
     Retention {
-        attempts: span(said.attempts),
-        events: span(said.events),
-        dead_letters: span(said.dead_letters),
-        idempotency_keys: span(said.idempotency_keys),
+        attempts: span(message.attempts),
+        events: span(message.events),
+        dead_letters: span(message.dead_letters),
+        idempotency_keys: span(message.idempotency_keys),
     }
 }
 
 /// Returns a payload for a response. An encrypted payload stays encrypted. Returns `None` if it cannot be decompressed.
-pub(crate) fn payload(kept: &Payload) -> Option<bytes::Bytes> {
+pub(crate) fn payload_bytes(stored: &Payload) -> Option<bytes::Bytes> {
     // A deleted payload has no bytes but keeps its recorded length, so it is returned without being decompressed.
-    match kept.is_sealed() || kept.bytes.is_empty() {
-        true => Some(kept.bytes.clone()),
-        false => payload::decompress(kept).ok(),
+    match stored.is_sealed() || stored.bytes.is_empty() {
+        true => Some(stored.bytes.clone()),
+        false => payload::decompress(stored).ok(),
     }
 }
 
 /// Converts an event.
-pub(crate) fn event(tenant: &TenantId, event: &Event, payload: bytes::Bytes) -> v1::Event {
+pub(crate) fn event_to_proto(tenant: &TenantId, event: &Event, payload: bytes::Bytes) -> v1::Event {
     let key = event.new.idempotency.as_ref();
     v1::Event {
         tenant: tenant.to_string(),
@@ -95,7 +95,7 @@ pub(crate) fn event(tenant: &TenantId, event: &Event, payload: bytes::Bytes) -> 
 }
 
 /// Converts a delivery.
-pub(crate) fn delivery(id: DeliveryId, destination: &str, delivery: &Delivery) -> v1::Delivery {
+pub(crate) fn delivery_to_proto(id: DeliveryId, destination: &str, delivery: &Delivery) -> v1::Delivery {
     let (state, due, ended, reason) = match delivery.state {
         DeliveryState::Scheduled { due } => (v1::DeliveryState::Scheduled, Some(due), None, None),
         DeliveryState::Delivered { at } => (v1::DeliveryState::Delivered, None, Some(at), None),
@@ -113,7 +113,7 @@ pub(crate) fn delivery(id: DeliveryId, destination: &str, delivery: &Delivery) -
         state: i32::from(state),
         due: due.filter(|due| *due != NEVER).and_then(moment),
         ended: ended.and_then(moment),
-        death_reason: i32::from(reason.map_or(v1::DeathReason::Unspecified, death)),
+        death_reason: i32::from(reason.map_or(v1::DeathReason::Unspecified, death_reason_to_proto)),
         run: delivery.run.0,
         attempts_made: delivery.attempts_made,
         retries_max: delivery.retries_max,
@@ -125,7 +125,7 @@ pub(crate) fn delivery(id: DeliveryId, destination: &str, delivery: &Delivery) -
 }
 
 /// Converts the reason of a dead letter.
-pub(crate) fn death(reason: DeathReason) -> v1::DeathReason {
+pub(crate) fn death_reason_to_proto(reason: DeathReason) -> v1::DeathReason {
     match reason {
         DeathReason::Permanent => v1::DeathReason::Permanent,
         DeathReason::AttemptsExhausted => v1::DeathReason::AttemptsExhausted,
@@ -134,7 +134,7 @@ pub(crate) fn death(reason: DeathReason) -> v1::DeathReason {
 }
 
 /// Converts a quota from its API message.
-pub(crate) fn quota(quota: v1::Quota) -> Quota {
+pub(crate) fn quota_from_proto(quota: v1::Quota) -> Quota {
     Quota {
         events_per_second: quota.events_per_second,
         bytes_per_second: quota.bytes_per_second,
@@ -143,7 +143,7 @@ pub(crate) fn quota(quota: v1::Quota) -> Quota {
 }
 
 /// Converts a quota to its API message.
-pub(crate) fn quota_message(quota: &Quota) -> v1::Quota {
+pub(crate) fn quota_to_proto(quota: &Quota) -> v1::Quota {
     v1::Quota {
         events_per_second: quota.events_per_second,
         bytes_per_second: quota.bytes_per_second,
@@ -152,7 +152,7 @@ pub(crate) fn quota_message(quota: &Quota) -> v1::Quota {
 }
 
 /// Parses a role. Returns `None` if it is unspecified.
-pub(crate) fn role(role: v1::Role) -> Option<Role> {
+pub(crate) fn role_from_proto(role: v1::Role) -> Option<Role> {
     match role {
         v1::Role::Unspecified => None,
         v1::Role::Admin => Some(Role::Admin),
@@ -167,7 +167,7 @@ pub(crate) fn role(role: v1::Role) -> Option<Role> {
 }
 
 /// Converts a role.
-pub(crate) fn role_message(role: Role) -> v1::Role {
+pub(crate) fn role_to_proto(role: Role) -> v1::Role {
     match role {
         Role::Admin => v1::Role::Admin,
         Role::Operator => v1::Role::Operator,

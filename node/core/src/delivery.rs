@@ -23,18 +23,20 @@ use crate::config::DeliveryConfig;
 use crate::delivery::attempt::AttemptContext;
 use crate::delivery::delivery_loop::DeliveryLoop;
 use crate::delivery::fence::FenceTracker;
-use crate::delivery::launch::Launcher;
+use crate::delivery::launch::AttemptLauncher;
 use crate::delivery::link_cache::LinkCache;
-use crate::delivery::message::{Message, Shutdown};
-use crate::delivery::queue::{Bounds, Queue};
-use crate::telemetry::chain;
+use crate::delivery::message::{LoopMessage, ShutdownDeadlines};
+use crate::delivery::queue::{DeliveryQueue, QueueLimits};
+use crate::telemetry::error_chain;
 
 mod attempt;
 mod backlog;
 mod backlog_states;
 mod batch_reply;
 mod batching;
+pub(crate) mod circuit_breaker;
 mod delivery_loop;
+mod encryption;
 mod fence;
 mod inspect;
 mod launch;
@@ -44,27 +46,25 @@ mod message;
 mod order;
 mod outgoing;
 mod owned_shards;
-pub(crate) mod pace;
 mod queue;
 mod recorder;
 mod refilter;
 mod round_robin;
-mod sealing;
 mod unknown_code;
 mod unrecorded;
 mod verdict;
 
 /// The shutdown time limit divided by this number is the time reserved for recording the last attempts.
-const RECORDING_SHARE: u32 = 5;
+const RECORDING_TIME_DIVISOR: u32 = 5;
 /// How long a stopping node keeps delivering while other nodes take over its shards. This is enough for a few rounds of
 /// shard balancing and replication. The actual wait is at most a quarter of the shutdown time limit.
-const HANDOVER: Duration = Duration::from_secs(2);
-const HANDOVER_SHARE: u32 = 4;
+const HANDOVER_PERIOD: Duration = Duration::from_secs(2);
+const HANDOVER_TIME_DIVISOR: u32 = 4;
 /// During shutdown, unfinished attempts are abandoned at a deadline. No new attempt starts within this period before
 /// that deadline. Most attempts take less time than this. The period is capped at a quarter of the time available for
 /// attempts.
-const QUIET: Duration = Duration::from_secs(2);
-const QUIET_SHARE: u32 = 4;
+const QUIET_PERIOD: Duration = Duration::from_secs(2);
+const QUIET_TIME_DIVISOR: u32 = 4;
 
 /// Whether other nodes can take over this node's shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,15 +77,15 @@ pub(crate) enum OtherMembers {
 
 /// A handle to the running delivery system: the delivery loop, the attempts in flight, and the recorder that writes
 /// their results to the log.
-pub(crate) struct Delivery {
-    messages: UnboundedSender<Message>,
+pub(crate) struct DeliveryHandle {
+    messages: UnboundedSender<LoopMessage>,
     cancel: CancellationToken,
     recorder: JoinHandle<()>,
     outcome: oneshot::Receiver<Result<(), String>>,
     attempts: OwnedRuntime,
 }
 
-impl Delivery {
+impl DeliveryHandle {
     /// Starts to deliver for the shards that this node owns.
     pub(crate) fn start(
         node: NodeId,
@@ -101,10 +101,10 @@ impl Delivery {
             std::thread::available_parallelism().map_or(1, usize::from),
         )?;
         let (messages, inbound) = unbounded_channel();
-        let tell = messages.clone();
+        let loop_sender = messages.clone();
         let (recorder_handle, recording) = recorder::new(replica.clone(), move |recorded| {
             // Ignore a send error. It only means that the delivery loop has exited.
-            tell.send(Message::Recorded(recorded)).ok();
+            loop_sender.send(LoopMessage::Recorded(recorded)).ok();
         });
         let recorder = attempts
             .handle()
@@ -116,12 +116,12 @@ impl Delivery {
             keyring: Arc::clone(&links.keyring),
             attempt_timeout: config.attempt_timeout,
         };
-        let bounds = Bounds {
+        let bounds = QueueLimits {
             in_flight: config.concurrency,
             unrecorded: config.unrecorded_max,
         };
         let cancel = CancellationToken::new();
-        let launcher = Launcher {
+        let launcher = AttemptLauncher {
             context: Arc::new(context),
             attempts: attempts.handle().clone(),
             cancel: cancel.clone(),
@@ -129,17 +129,17 @@ impl Delivery {
             messages: messages.clone(),
             fence_tracker: FenceTracker::default(),
         };
-        let delivery_loop = DeliveryLoop::new(launcher, links, inbound, Queue::new(bounds));
-        let (tell_ended, outcome) = oneshot::channel();
+        let delivery_loop = DeliveryLoop::new(launcher, links, inbound, DeliveryQueue::new(bounds));
+        let (outcome_sender, outcome) = oneshot::channel();
         // Reading the store may block, so the loop has a runtime of its own.
         let runtime = Builder::new_current_thread().enable_time().build()?;
         let delivering = async move {
-            let outcome = delivery_loop.run().await.map_err(|error| chain(&error));
-            let why = outcome.clone().err();
+            let outcome = delivery_loop.run().await.map_err(|error| error_chain(&error));
+            let reason = outcome.clone().err();
             // Ignore a send error. It only means that `stop` was never called, or is no longer waiting for the delivery
             // loop's result.
-            tell_ended.send(outcome).ok();
-            why.unwrap_or_else(|| "the replica has stopped".to_owned())
+            outcome_sender.send(outcome).ok();
+            reason.unwrap_or_else(|| "the replica has stopped".to_owned())
         };
         let delivering = supervisor.supervise_fallible("delivery", delivering);
         std::thread::Builder::new()
@@ -171,20 +171,20 @@ impl Delivery {
         let now = Instant::now();
         let until = now + limit;
         let drop_shards_at = match other_members {
-            OtherMembers::Some => now + HANDOVER.min(limit / HANDOVER_SHARE),
+            OtherMembers::Some => now + HANDOVER_PERIOD.min(limit / HANDOVER_TIME_DIVISOR),
             OtherMembers::None => now,
         };
-        let for_attempts = limit - limit / RECORDING_SHARE;
-        let no_starts_at = now + for_attempts - QUIET.min(for_attempts / QUIET_SHARE);
+        let for_attempts = limit - limit / RECORDING_TIME_DIVISOR;
+        let no_starts_at = now + for_attempts - QUIET_PERIOD.min(for_attempts / QUIET_TIME_DIVISOR);
         // Ignore a send error. It only means that the delivery loop has already exited.
         self.messages
-            .send(Message::Stop(Shutdown {
+            .send(LoopMessage::Stop(ShutdownDeadlines {
                 drop_shards_at,
                 no_starts_at,
             }))
             .ok();
         match timeout(for_attempts, &mut self.outcome).await {
-            Ok(Ok(Err(why))) => error!(error = %why, "delivery failed"),
+            Ok(Ok(Err(reason))) => error!(error = %reason, "delivery failed"),
             Ok(Ok(Ok(())) | Err(_)) => {}
             Err(_) => {
                 warn!(limit = ?for_attempts, "shutdown timed out: abandoning attempts in flight; they will be retried")
@@ -192,9 +192,9 @@ impl Delivery {
         }
         self.cancel.cancel();
         drop(self.messages);
-        let left = until.saturating_duration_since(Instant::now());
+        let remaining = until.saturating_duration_since(Instant::now());
         let recorded = tokio::select! {
-            outcome = timeout(left, &mut self.recorder) => outcome.is_ok(),
+            outcome = timeout(remaining, &mut self.recorder) => outcome.is_ok(),
             () = cut_off => false,
         };
         match recorded {

@@ -63,77 +63,89 @@ use pushrail_raft::types::NodeAddresses;
 use tonic::Status;
 use tonic::service::Routes;
 
-use crate::admission::{self, Admission, OPEN_REQUEST_BYTES_MAX};
-use crate::grpc::health::Health;
-use crate::operations::Operations;
+use crate::admission::{self, AdmissionControl, OPEN_REQUEST_BYTES_MAX};
+use crate::grpc::health::GrpcHealth;
+use crate::operations::ApiOperations;
 use crate::operations::status;
 
 /// Validates a member's id and addresses in the same way as the API. Errors report `field` as the invalid field.
 pub fn parse_member(field: &str, member: MemberAddresses) -> Result<(NodeId, NodeAddresses), Status> {
-    cluster::member_fields::member(field, Some(member)).map_err(status::read)
+    cluster::member_fields::validate_member(field, Some(member)).map_err(status::from_read_error)
 }
 
 /// Builds all services of `pushrail.v1`, gRPC health and gRPC reflection.
-pub(crate) async fn router(operations: &Operations, admission: Admission) -> (Routes, Health) {
+pub(crate) async fn build_router(
+    operations: &ApiOperations,
+    admission: AdmissionControl,
+) -> (Routes, GrpcHealth) {
     let (reporter, health) = tonic_health::server::health_reporter();
-    let this = Health::new(reporter).await;
-    let described = || {
+    let health_handle = GrpcHealth::new(reporter).await;
+    let reflection_builder = || {
         tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(pushrail_api::FILE_DESCRIPTOR_SET)
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
     };
-    let reflection = described().build_v1();
+    let reflection = reflection_builder().build_v1();
     let reflection = reflection.expect("the descriptor sets are built in, so they are valid");
     // Older tools support only the `v1alpha` version of reflection.
-    let reflection_before = described().build_v1alpha();
-    let reflection_before = reflection_before.expect("the descriptor sets are built in, so they are valid");
+    let reflection_v1alpha = reflection_builder().build_v1alpha();
+    let reflection_v1alpha = reflection_v1alpha.expect("the descriptor sets are built in, so they are valid");
     let routes = Routes::new(health)
         .add_service(reflection.max_decoding_message_size(OPEN_REQUEST_BYTES_MAX))
-        .add_service(reflection_before.max_decoding_message_size(OPEN_REQUEST_BYTES_MAX))
+        .add_service(reflection_v1alpha.max_decoding_message_size(OPEN_REQUEST_BYTES_MAX))
         .add_service(
-            PublisherServer::new(publisher::Publisher::new(operations))
+            PublisherServer::new(publisher::PublisherService::new(operations))
                 .max_decoding_message_size(REQUEST_BYTES_MAX),
         )
-        .add_service(TenantsServer::new(tenants::Tenants::new(operations)))
-        .add_service(DestinationsServer::new(destinations::Destinations::new(
+        .add_service(TenantsServer::new(tenants::TenantsService::new(operations)))
+        .add_service(DestinationsServer::new(destinations::DestinationsService::new(
             operations,
         )))
-        .add_service(RoutesServer::new(routes::Routes::new(operations)))
+        .add_service(RoutesServer::new(routes::RoutesService::new(operations)))
         .add_service(
-            EventTypesServer::new(event_types::EventTypes::new(operations))
+            EventTypesServer::new(event_types::EventTypesService::new(operations))
                 .max_decoding_message_size(admission::DOCUMENT_REQUEST_BYTES_MAX),
         )
-        .add_service(EventsServer::new(events::Events::new(operations)))
-        .add_service(AttemptsServer::new(attempts::Attempts::new(operations)))
-        .add_service(DeadLettersServer::new(dead_letters::DeadLetters::new(operations)))
-        .add_service(DeliveriesServer::new(deliveries::Deliveries::new(operations)))
-        .add_service(ChangesServer::new(changes::Changes::new(operations)))
-        .add_service(StatsServer::new(stats::Stats::new(operations)))
-        .add_service(KindsServer::new(kinds::Kinds::new(operations)))
-        .add_service(IssuerServer::new(issuer::Issuer::new(operations)))
-        .add_service(ClusterServer::new(cluster::Cluster::new(operations)))
-        .add_service(MaintenanceServer::new(maintenance::Maintenance::new(operations)))
-        .add_service(PortalServer::new(portal::Portal::new(operations)))
-        .add_service(NodesServer::new(nodes::Nodes::new(operations)))
-        .add_service(ApiKeysServer::new(api_keys::ApiKeys::new(
+        .add_service(EventsServer::new(events::EventsService::new(operations)))
+        .add_service(AttemptsServer::new(attempts::AttemptsService::new(operations)))
+        .add_service(DeadLettersServer::new(dead_letters::DeadLettersService::new(
+            operations,
+        )))
+        .add_service(DeliveriesServer::new(deliveries::DeliveriesService::new(
+            operations,
+        )))
+        .add_service(ChangesServer::new(changes::ChangesService::new(operations)))
+        .add_service(StatsServer::new(stats::StatsService::new(operations)))
+        .add_service(KindsServer::new(kinds::KindsService::new(operations)))
+        .add_service(IssuerServer::new(issuer::IssuerService::new(operations)))
+        .add_service(ClusterServer::new(cluster::ClusterService::new(operations)))
+        .add_service(MaintenanceServer::new(maintenance::MaintenanceService::new(
+            operations,
+        )))
+        .add_service(PortalServer::new(portal::PortalService::new(operations)))
+        .add_service(NodesServer::new(nodes::NodesService::new(operations)))
+        .add_service(ApiKeysServer::new(api_keys::ApiKeysService::new(
             operations,
             &admission.guard,
         )));
-    let admitting = axum::middleware::from_fn_with_state(admission, admission::grpc);
-    (Routes::from(routes.into_axum_router().layer(admitting)), this)
+    let admission_layer = axum::middleware::from_fn_with_state(admission, admission::grpc_middleware);
+    (
+        Routes::from(routes.into_axum_router().layer(admission_layer)),
+        health_handle,
+    )
 }
 
-/// Declares a service that wraps `Operations`.
+/// Declares a service that wraps `ApiOperations`.
 macro_rules! service {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
         pub(super) struct $name {
-            operations: $crate::operations::Operations,
+            operations: $crate::operations::ApiOperations,
         }
 
         impl $name {
             /// Creates the service.
-            pub(super) fn new(operations: &$crate::operations::Operations) -> Self {
+            pub(super) fn new(operations: &$crate::operations::ApiOperations) -> Self {
                 Self { operations: operations.clone() }
             }
         }

@@ -19,10 +19,10 @@ use pushrail_api::{access, openapi, origin};
 use serde_json::{Map, Value};
 use url::form_urlencoded;
 
-use crate::admission::body::{self, Framing};
-use crate::admission::{self, Admission};
-use crate::http::problem::Problem;
-use crate::http::publish::Form;
+use crate::admission::body::{self, BodyFraming};
+use crate::admission::{self, AdmissionControl};
+use crate::http::problem::HttpProblem;
+use crate::http::publish::PublishFormat;
 use crate::operations::error::ApiError;
 
 mod batch;
@@ -39,7 +39,7 @@ const PUBLISH_BYTES_MAX: usize = 8 * 1024 * 1024;
 const INFLATE_STEP_BYTES: u64 = 64 * 1024;
 
 /// The path of the OpenAPI document.
-const DOCUMENT: &str = "/openapi.json";
+const OPENAPI_PATH: &str = "/openapi.json";
 
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
@@ -47,27 +47,27 @@ const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 #[derive(Clone)]
 pub(crate) struct HttpApi {
     services: Router,
-    admission: Admission,
+    admission: AdmissionControl,
     /// Whether this port is reachable only from this machine.
     is_local: bool,
 }
 
 /// Builds the router of the HTTP API, which forwards requests to `services`.
-pub(crate) fn router(services: Router, admission: Admission, is_local: bool) -> Router {
+pub(crate) fn router(services: Router, admission: AdmissionControl, is_local: bool) -> Router {
     let operations = HttpApi {
         services,
         admission,
         is_local,
     };
-    Router::new().fallback(answer).with_state(operations)
+    Router::new().fallback(handle_request).with_state(operations)
 }
 
 /// Converts a gRPC error to an HTTP response.
-pub(crate) fn problem_of(status: &tonic::Status) -> axum::http::Response<String> {
-    Problem::of(status).into_http()
+pub(crate) fn status_to_response(status: &tonic::Status) -> axum::http::Response<String> {
+    HttpProblem::from_status(status).into_http()
 }
 
-async fn answer(State(operations): State<HttpApi>, request: Request) -> Response {
+async fn handle_request(State(operations): State<HttpApi>, request: Request) -> Response {
     // Respond with a bare 404 to a gRPC client that connected to the HTTP port by mistake, because it cannot read an
     // error body.
     let content_type = request.headers().get(CONTENT_TYPE);
@@ -75,57 +75,57 @@ async fn answer(State(operations): State<HttpApi>, request: Request) -> Response
         return StatusCode::NOT_FOUND.into_response();
     }
     let accepts_gzip = compress::accepts_gzip(request.headers());
-    let response = operations.respond(request).await;
-    let response = response.unwrap_or_else(Problem::into_response);
-    compress::compressed(response, accepts_gzip).await
+    let response = operations.route_request(request).await;
+    let response = response.unwrap_or_else(HttpProblem::into_response);
+    compress::maybe_compress(response, accepts_gzip).await
 }
 
 impl HttpApi {
-    async fn respond(&self, request: Request) -> Result<Response, Problem> {
-        origin::check(request.headers(), request.uri(), self.is_local).map_err(Problem::foreign)?;
+    async fn route_request(&self, request: Request) -> Result<Response, HttpProblem> {
+        origin::check(request.headers(), request.uri(), self.is_local).map_err(HttpProblem::cross_origin)?;
         let (mut parts, body) = request.into_parts();
         // Handle `HEAD` as `GET`. The HTTP server omits the response body.
         if parts.method == Method::HEAD {
             parts.method = Method::GET;
         }
-        if parts.method == Method::GET && parts.uri.path() == DOCUMENT {
+        if parts.method == Method::GET && parts.uri.path() == OPENAPI_PATH {
             let content_type = [(CONTENT_TYPE, "application/json")];
             return Ok((content_type, openapi::text()).into_response());
         }
         let path = parts.uri.path().to_owned();
-        let plain = publish::form_of(&path);
+        let plain = publish::match_path(&path);
         if let (Some((form, tenant)), &Method::POST) = (&plain, &parts.method) {
             let (body, _share) = self
-                .admit(publish::method(*form, &parts), &mut parts, body)
+                .admit(publish::grpc_method(*form, &parts), &mut parts, body)
                 .await?;
             return match form {
-                Form::Event => publish::event(self, tenant, &parts, body).await,
-                Form::Lines => batch::publish(self, tenant, &parts, &body).await,
+                PublishFormat::Event => publish::publish_body(self, tenant, &parts, body).await,
+                PublishFormat::Lines => batch::publish(self, tenant, &parts, &body).await,
             };
         }
         let (binding, fields) = match http::find(parts.method.as_str(), &path) {
             Found::Method(binding, fields) => (binding, fields),
             Found::Others(mut methods) => {
                 methods.extend(plain.map(|_| "POST"));
-                return Ok(not_allowed(&methods));
+                return Ok(method_not_allowed_response(&methods));
             }
-            Found::Nothing if plain.is_some() => return Ok(not_allowed(&["POST"])),
-            Found::Nothing => return Err(Problem::no_such_path(&path)),
+            Found::Nothing if plain.is_some() => return Ok(method_not_allowed_response(&["POST"])),
+            Found::Nothing => return Err(HttpProblem::no_such_path(&path)),
         };
         let query = parts.uri.query().unwrap_or_default().as_bytes();
         let query: Vec<(String, String)> = form_urlencoded::parse(query).into_owned().collect();
-        http::check_query(&query).map_err(Problem::unreadable)?;
+        http::check_query(&query).map_err(HttpProblem::invalid_json)?;
         let (bytes, _share) = self.admit(&binding.grpc_path, &mut parts, body).await?;
         let body = match binding.document {
             Some(_) => Map::new(),
-            None => object(&bytes)?,
+            None => parse_json_object(&bytes)?,
         };
-        let headers = fields_of(binding, &parts.headers, &body)?;
+        let headers = fields_from_headers(binding, &parts.headers, &body)?;
         let fields = fields.into_iter().chain(headers);
         let message = binding.request(body, &query, fields);
-        let message = binding.with_document(message.map_err(Problem::unreadable)?, &bytes);
-        let json = self.call(binding, message, &parts).await?;
-        Ok(respond(&json))
+        let message = binding.with_document(message.map_err(HttpProblem::invalid_json)?, &bytes);
+        let json = self.call_json(binding, message, &parts).await?;
+        Ok(json_response(&json))
     }
 
     /// Authorizes a request for the gRPC method at `path`, and then reads its body. The returned `FairSharePermit` reserves the
@@ -135,18 +135,18 @@ impl HttpApi {
         path: &str,
         parts: &mut Parts,
         body: Body,
-    ) -> Result<(Bytes, FairSharePermit), Problem> {
+    ) -> Result<(Bytes, FairSharePermit), HttpProblem> {
         let admitted = self.admission.admit(path, parts);
-        let (admitted, mut share) = admitted.map_err(|status| Problem::of(&status))?;
+        let (admitted, mut share) = admitted.map_err(|status| HttpProblem::from_status(&status))?;
         parts.extensions.insert(admitted);
         let bytes_max = match access::method(path) {
-            Some(method) if method.access != Access::Publish => admission::bytes_max(method),
+            Some(method) if method.access != Access::Publish => admission::request_bytes_max(method),
             Some(_) | None => PUBLISH_BYTES_MAX,
         };
-        let body = body::read(body, Framing::Http, bytes_max, Some(&mut share)).await;
-        let body = unpacked(
+        let body = body::read(body, BodyFraming::Http, bytes_max, Some(&mut share)).await;
+        let body = decompress_body(
             &parts.headers,
-            body.map_err(Problem::of_body)?,
+            body.map_err(HttpProblem::from_body_error)?,
             bytes_max,
             &mut share,
         )?;
@@ -154,20 +154,27 @@ impl HttpApi {
     }
 
     /// Calls a method, and returns its response as JSON.
-    async fn call(&self, binding: &Binding, message: Bytes, from: &Parts) -> Result<Value, Problem> {
-        let answer = self.ask(&binding.grpc_path, message, from).await?;
-        binding.response(&answer).ok_or_else(Problem::unreadable_answer)
+    async fn call_json(&self, binding: &Binding, message: Bytes, from: &Parts) -> Result<Value, HttpProblem> {
+        let response = self.call_encoded(&binding.grpc_path, message, from).await?;
+        binding
+            .response(&response)
+            .ok_or_else(HttpProblem::undecodable_response)
     }
 
     /// Calls a method, and returns its encoded response.
-    async fn ask(&self, grpc_path: &str, message: Bytes, from: &Parts) -> Result<Bytes, Problem> {
-        let answer = grpc::call(self.services.clone(), grpc_path, message, None, from).await;
-        answer.map_err(|status| Problem::of(&status))
+    async fn call_encoded(
+        &self,
+        grpc_path: &str,
+        message: Bytes,
+        from: &Parts,
+    ) -> Result<Bytes, HttpProblem> {
+        let response = grpc::call(self.services.clone(), grpc_path, message, None, from).await;
+        response.map_err(|status| HttpProblem::from_status(&status))
     }
 }
 
-fn not_allowed(methods: &[&str]) -> Response {
-    let mut response = Problem::method_not_allowed(methods).into_response();
+fn method_not_allowed_response(methods: &[&str]) -> Response {
+    let mut response = HttpProblem::method_not_allowed(methods).into_response();
     if let Ok(allowed) = HeaderValue::from_str(&methods.join(", ")) {
         response.headers_mut().insert(ALLOW, allowed);
     }
@@ -175,43 +182,54 @@ fn not_allowed(methods: &[&str]) -> Response {
 }
 
 /// Decompresses a body, and reserves the memory for the result in `share`.
-fn unpacked(
+fn decompress_body(
     headers: &HeaderMap,
     body: Bytes,
     bytes_max: usize,
     share: &mut FairSharePermit,
-) -> Result<Bytes, Problem> {
+) -> Result<Bytes, HttpProblem> {
     let coding = headers.get(CONTENT_ENCODING).map(HeaderValue::as_bytes);
     match coding.unwrap_or_default().to_ascii_lowercase().as_slice() {
         b"" | b"identity" => return Ok(body),
         b"gzip" | b"x-gzip" => {}
-        coding => return Err(Problem::unknown_coding(&String::from_utf8_lossy(coding))),
+        coding => {
+            return Err(HttpProblem::unsupported_encoding(&String::from_utf8_lossy(
+                coding,
+            )));
+        }
     }
     let (mut decoder, mut plain) = (MultiGzDecoder::new(&body[..]), Vec::new());
     loop {
         let read = decoder.by_ref().take(INFLATE_STEP_BYTES).read_to_end(&mut plain);
-        match read.map_err(|error| Problem::invalid("", &format!("the body is not valid gzip: {error}")))? {
+        match read.map_err(|error| {
+            HttpProblem::invalid_field("", &format!("the body is not valid gzip: {error}"))
+        })? {
             0 => return Ok(plain.into()),
             _ if plain.len() > bytes_max => {
                 let (bytes, limit) = (plain.len(), bytes_max);
-                return Err(Problem::of_body(ApiError::RequestTooLarge { bytes, limit }));
+                return Err(HttpProblem::from_body_error(ApiError::RequestTooLarge {
+                    bytes,
+                    limit,
+                }));
             }
-            bytes if !share.try_grow(bytes) => return Err(Problem::of_body(body::BUSY)),
+            bytes if !share.try_grow(bytes) => return Err(HttpProblem::from_body_error(body::BUSY)),
             _ => {}
         }
     }
 }
 
 /// Parses a JSON body. An empty body is treated as an empty object.
-fn object(body: &[u8]) -> Result<Map<String, Value>, Problem> {
+fn parse_json_object(body: &[u8]) -> Result<Map<String, Value>, HttpProblem> {
     if body.trim_ascii().is_empty() {
         return Ok(Map::new());
     }
     match pushrail_model::json::parse(body) {
         Ok(Value::Object(object)) => Ok(object),
-        Ok(_) => Err(Problem::invalid("", "the body must be a JSON object")),
-        Err(error) if error.is_data() => Err(Problem::invalid("", &format!("the body has {error}"))),
-        Err(error) => Err(Problem::invalid(
+        Ok(_) => Err(HttpProblem::invalid_field("", "the body must be a JSON object")),
+        Err(error) if error.is_data() => {
+            Err(HttpProblem::invalid_field("", &format!("the body has {error}")))
+        }
+        Err(error) => Err(HttpProblem::invalid_field(
             "",
             &format!("the body is not valid JSON: {error}"),
         )),
@@ -219,11 +237,11 @@ fn object(body: &[u8]) -> Result<Map<String, Value>, Problem> {
 }
 
 /// Returns the value of an optional header, which must not be empty.
-fn text_of(headers: &HeaderMap, name: &HeaderName) -> Result<Option<String>, Problem> {
+fn optional_header(headers: &HeaderMap, name: &HeaderName) -> Result<Option<String>, HttpProblem> {
     match headers.get(name).map(HeaderValue::to_str) {
         None => Ok(None),
         Some(Ok(text)) if !text.is_empty() => Ok(Some(text.to_owned())),
-        Some(_) => Err(Problem::invalid(
+        Some(_) => Err(HttpProblem::invalid_field(
             name.as_str(),
             "must be a non-empty string of visible ASCII characters",
         )),
@@ -231,22 +249,22 @@ fn text_of(headers: &HeaderMap, name: &HeaderName) -> Result<Option<String>, Pro
 }
 
 /// Converts the `Idempotency-Key` and `If-Match` headers to request fields.
-fn fields_of(
+fn fields_from_headers(
     binding: &Binding,
     headers: &HeaderMap,
     body: &Map<String, Value>,
-) -> Result<Vec<(&'static str, String)>, Problem> {
+) -> Result<Vec<(&'static str, String)>, HttpProblem> {
     let input = binding.input();
     let mut fields = Vec::new();
-    if let Some(key) = text_of(headers, &IDEMPOTENCY_KEY)? {
-        let has = |name| input.get_field_by_name(name).is_some();
-        match has("request_id") {
+    if let Some(key) = optional_header(headers, &IDEMPOTENCY_KEY)? {
+        let has_field = |name| input.get_field_by_name(name).is_some();
+        match has_field("request_id") {
             true if !body.contains_key("request_id") => fields.push(("request_id", key)),
-            false if has("event") => fields.push(("event.idempotency_key", key)),
+            false if has_field("event") => fields.push(("event.idempotency_key", key)),
             true | false => {}
         }
     }
-    if let Some(tag) = text_of(headers, &IF_MATCH)?
+    if let Some(tag) = optional_header(headers, &IF_MATCH)?
         && !body.contains_key("version")
     {
         let version = tag.trim_start_matches("W/").trim_matches('"');
@@ -254,8 +272,8 @@ fn fields_of(
         match (version, has_version || binding.method == "GET") {
             ("*", _) => {}
             (_, false) => {
-                let why = "not supported, because this call does not check the object's version";
-                return Err(Problem::invalid(IF_MATCH.as_str(), why));
+                let reason = "not supported, because this call does not check the object's version";
+                return Err(HttpProblem::invalid_field(IF_MATCH.as_str(), reason));
             }
             (_, true) if has_version => fields.push(("version", version.to_owned())),
             (_, true) => {}
@@ -265,9 +283,9 @@ fn fields_of(
 }
 
 /// Builds a JSON response, with the object's version as its `ETag`.
-fn respond(json: &Value) -> Response {
-    let version = json.as_object().and_then(|answer| {
-        let mut objects = answer.values();
+fn json_response(json: &Value) -> Response {
+    let version = json.as_object().and_then(|response| {
+        let mut objects = response.values();
         objects.find_map(|object| object.get("version")?.as_u64())
     });
     let mut response = (StatusCode::OK, json.to_string()).into_response();

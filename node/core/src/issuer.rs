@@ -16,14 +16,14 @@ use serde_json::json;
 use tracing::error;
 
 use crate::keyring::Keyring;
-use crate::telemetry::chain;
+use crate::telemetry::error_chain;
 
 /// How long a token is valid before it is issued, in case a cloud's clock is behind.
-const CLOCK_OFFSET: Span = Span::from_secs(60);
+const CLOCK_SKEW_ALLOWANCE: Span = Span::from_secs(60);
 
 /// Returns a copy of `net` whose destinations get the tokens of this tenant. The tenant is identified by its number,
 /// because its id can be reused.
-pub(crate) fn net_for(
+pub(crate) fn net_with_tenant_identity(
     net: &OutboundNetwork,
     replica: &Replica,
     keyring: &Arc<Keyring>,
@@ -38,7 +38,7 @@ pub(crate) fn net_for(
 
 /// Returns the cluster time that decides which keys sign and are published. It is never earlier than the last change in
 /// `view`, even if this node has not heard from the leader since.
-pub(crate) fn key_time(replica: &Replica, view: &dyn StoreReader) -> Result<Timestamp, StoreError> {
+pub(crate) fn key_selection_time(replica: &Replica, view: &dyn StoreReader) -> Result<Timestamp, StoreError> {
     Ok(query::clock(view)?.max(replica.lease().state_now()))
 }
 
@@ -51,10 +51,11 @@ struct TenantIdentity {
 impl TenantTokenIssuer for TenantIdentity {
     fn issue_token(&self, audience: &str) -> Result<String, String> {
         let view = self.replica.view();
-        let issuer = query::issuer(&view).map_err(unreadable)?;
-        let key = issuer.signing_key(key_time(&self.replica, &view).map_err(unreadable)?);
+        let issuer = query::issuer(&view).map_err(report_read_error)?;
+        let key = issuer.signing_key(key_selection_time(&self.replica, &view).map_err(report_read_error)?);
         let key = key.ok_or("an operator has turned keyless access off")?;
-        let tenant = config::tenant_by_number(&view, self.tenant.0, self.tenant.1).map_err(unreadable)?;
+        let tenant =
+            config::tenant_by_number(&view, self.tenant.0, self.tenant.1).map_err(report_read_error)?;
         let tenant = tenant.filter(|tenant| tenant.removed.is_none());
         let subject = tenant.ok_or("the tenant has been deleted")?.subject;
         if subject.is_empty() {
@@ -73,20 +74,20 @@ impl TenantTokenIssuer for TenantIdentity {
             "iss": issuer.url,
             "sub": subject,
             "aud": audience,
-            "iat": seconds(now),
-            "nbf": seconds(now.minus(CLOCK_OFFSET)),
-            "exp": seconds(now.plus(TOKEN_LIFETIME)),
+            "iat": unix_seconds(now),
+            "nbf": unix_seconds(now.minus(CLOCK_SKEW_ALLOWANCE)),
+            "exp": unix_seconds(now.plus(TOKEN_LIFETIME)),
             "jti": format!("{:032x}", rand::random::<u128>()),
         });
         signing::sign(&key.id, &private, &claims)
     }
 }
 
-fn unreadable(error: StoreError) -> String {
-    error!(error = %chain(&error), "failed to read this node's state");
+fn report_read_error(error: StoreError) -> String {
+    error!(error = %error_chain(&error), "failed to read this node's state");
     "the signing key cannot be read".to_owned()
 }
 
-fn seconds(time: Timestamp) -> u64 {
+fn unix_seconds(time: Timestamp) -> u64 {
     time.since(Timestamp::ZERO).as_duration().as_secs()
 }

@@ -15,19 +15,19 @@ use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::time::Timestamp;
 
 use crate::config::CredentialsConfig;
-use crate::keyring::key::{Key, id_of, read};
+use crate::keyring::key::{EncryptionKey, id_from_name, parse};
 use crate::text_file;
 
 pub(crate) mod api_secret;
 mod event_keys;
 mod key;
-pub mod needed;
+pub mod required_keys;
 mod sign_on;
 mod signing_keys;
 
 /// The first byte of an encrypted credential. An unencrypted credential is a JSON object, which never starts with this
 /// byte.
-const SEALED: u8 = 1;
+const SEALED_MARKER: u8 = 1;
 /// The length of a nonce. It is long enough that random nonces do not collide during a key's lifetime.
 const NONCE_BYTES: usize = 24;
 /// The domain separator for encrypted credentials. It is part of the authenticated data.
@@ -47,14 +47,14 @@ pub enum KeyringError {
     },
     /// An entry is invalid.
     #[error(
-        "key {place} in {origin} is invalid: expected ID:KEY, where ID is 1 to 32 characters from a-z, 0-9, - and _, \
+        "key {position} in {origin} is invalid: expected ID:KEY, where ID is 1 to 32 characters from a-z, 0-9, - and _, \
          and KEY is 32 bytes in standard base64; generate one with `openssl rand -base64 32`"
     )]
-    Entry {
+    InvalidEntry {
         /// The source of the keys.
         origin: &'static str,
         /// The entry's position, starting at 1. The entry itself is a secret, so it is not shown.
-        place: usize,
+        position: usize,
     },
     /// The file has no key.
     #[error("credentials.keys_file {path} contains no keys; add one ID:KEY per line, or remove the setting")]
@@ -64,7 +64,7 @@ pub enum KeyringError {
     },
     /// Two keys have the same id.
     #[error("{origin} has two keys with the id `{id}`; give the new key a different id")]
-    Twice {
+    DuplicateId {
         /// The source of the keys.
         origin: &'static str,
         /// The id.
@@ -74,7 +74,7 @@ pub enum KeyringError {
 
 /// This node cannot decrypt or encrypt a credential.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Locked {
+pub enum SealError {
     /// The node lacks the key.
     #[error(
         "it is encrypted with key `{key}`, which this node does not have; add that key to credentials.keys_file"
@@ -88,19 +88,19 @@ pub enum Locked {
         "this node has no encryption key, but the cluster has encrypted credentials; copy the other nodes' keys \
          to credentials.keys_file; if the keys are lost, give all nodes a new key with a new id"
     )]
-    Keyless,
+    NoKey,
     /// This node's key has the same id as the key that encrypted the data, but is a different key.
     #[error(
         "it is encrypted with a key `{key}` that differs from this node's key with the same id; all nodes need \
          the same keys in credentials.keys_file, and each key needs a unique id"
     )]
-    Another {
+    KeyMismatch {
         /// The key's id.
         key: String,
     },
     /// The data is damaged, or was encrypted for another destination.
     #[error("key `{key}` cannot decrypt it: the data is corrupt, or belongs to another destination")]
-    Refused {
+    AuthenticationFailed {
         /// The key's id.
         key: String,
     },
@@ -137,7 +137,7 @@ impl SealState {
 /// A node's encryption keys. The first key encrypts, and all keys decrypt.
 #[derive(Default)]
 pub struct Keyring {
-    keys: Vec<Key>,
+    keys: Vec<EncryptionKey>,
     // Set if some stored credentials were encrypted with a key that differs from this node's first key but has the same
     // id. Other nodes would then be unable to decrypt what this node encrypts.
     conflict: AtomicBool,
@@ -163,7 +163,7 @@ impl Keyring {
                 })?;
                 warn_if_readable(path);
                 let keyring = Self::parse(&text, "credentials.keys_file")?;
-                if !keyring.seals() {
+                if !keyring.can_seal() {
                     return Err(KeyringError::Empty { path: path.clone() });
                 }
                 Ok(keyring)
@@ -179,11 +179,11 @@ impl Keyring {
             .flat_map(|line| line.split(','))
             .map(str::trim)
             .filter(|entry| !entry.is_empty());
-        let mut keys: Vec<Key> = Vec::new();
-        for (place, entry) in (1..).zip(entries) {
-            let key = read(entry).ok_or(KeyringError::Entry { origin, place })?;
+        let mut keys: Vec<EncryptionKey> = Vec::new();
+        for (position, entry) in (1..).zip(entries) {
+            let key = parse(entry).ok_or(KeyringError::InvalidEntry { origin, position })?;
             if keys.iter().any(|other| other.id == key.id) {
-                return Err(KeyringError::Twice { origin, id: key.id });
+                return Err(KeyringError::DuplicateId { origin, id: key.id });
             }
             keys.push(key);
         }
@@ -194,7 +194,7 @@ impl Keyring {
     }
 
     /// Whether the keyring has a key to encrypt with.
-    pub fn seals(&self) -> bool {
+    pub fn can_seal(&self) -> bool {
         !self.keys.is_empty()
     }
 
@@ -205,10 +205,10 @@ impl Keyring {
 
     /// Whether a stored credential conflicts with this node's keys. It conflicts if the key that encrypted it differs
     /// from this node's first key but has the same id. If this node has no keys, every encrypted credential conflicts.
-    pub(crate) fn conflicts(&self, stored: &Bytes) -> bool {
-        name_of(stored).is_some_and(|name| {
+    pub(crate) fn conflicts_with(&self, stored: &Bytes) -> bool {
+        sealing_key_name(stored).is_some_and(|name| {
             let first = self.keys.first();
-            first.is_none_or(|first| id_of(name) == first.id && name != first.name)
+            first.is_none_or(|first| id_from_name(name) == first.id && name != first.name)
         })
     }
 
@@ -235,25 +235,25 @@ impl Keyring {
         tenant: &TenantId,
         destination: &DestinationId,
         plain: &[u8],
-    ) -> Result<Bytes, Locked> {
-        self.seal_for(&owner(tenant, destination), plain)
+    ) -> Result<Bytes, SealError> {
+        self.seal_with_context(&credential_context(tenant, destination), plain)
     }
 
-    fn seal_for(&self, owner: &[u8], plain: &[u8]) -> Result<Bytes, Locked> {
+    fn seal_with_context(&self, owner: &[u8], plain: &[u8]) -> Result<Bytes, SealError> {
         let conflict = self.conflict.load(Ordering::Acquire);
         let Some(key) = self.keys.first() else {
             return match conflict {
-                true => Err(Locked::Keyless),
+                true => Err(SealError::NoKey),
                 false => Ok(Bytes::copy_from_slice(plain)),
             };
         };
         if conflict {
-            return Err(Locked::Another { key: key.id.clone() });
+            return Err(SealError::KeyMismatch { key: key.id.clone() });
         }
         let nonce: [u8; NONCE_BYTES] = rand::random();
         let payload = Payload {
             msg: plain,
-            aad: &bound_to(owner, &key.name),
+            aad: &associated_data(owner, &key.name),
         };
         let sealed = key
             .cipher
@@ -262,7 +262,7 @@ impl Keyring {
         let length =
             u8::try_from(key.name.len()).expect("the length of a key id is checked when it is parsed");
         let mut out = Vec::with_capacity(2 + key.name.len() + NONCE_BYTES + sealed.len());
-        out.extend_from_slice(&[SEALED, length]);
+        out.extend_from_slice(&[SEALED_MARKER, length]);
         out.extend_from_slice(key.name.as_bytes());
         out.extend_from_slice(&nonce);
         out.extend_from_slice(&sealed);
@@ -275,52 +275,52 @@ impl Keyring {
         tenant: &TenantId,
         destination: &DestinationId,
         stored: &Bytes,
-    ) -> Result<Bytes, Locked> {
-        self.open_for(&owner(tenant, destination), stored)
+    ) -> Result<Bytes, SealError> {
+        self.open_with_context(&credential_context(tenant, destination), stored)
     }
 
-    fn open_for(&self, owner: &[u8], stored: &Bytes) -> Result<Bytes, Locked> {
+    fn open_with_context(&self, owner: &[u8], stored: &Bytes) -> Result<Bytes, SealError> {
         if !is_sealed(stored) {
             return Ok(stored.clone());
         }
-        let Some((name, nonce, sealed)) = parts(stored) else {
-            return Err(Locked::Refused { key: String::new() });
+        let Some((name, nonce, sealed)) = split_sealed(stored) else {
+            return Err(SealError::AuthenticationFailed { key: String::new() });
         };
-        let id = id_of(name).to_owned();
+        let id = id_from_name(name).to_owned();
         let Some(key) = self.keys.iter().find(|key| key.name == name) else {
             return Err(match self.keys.iter().any(|key| key.id == id) {
-                true => Locked::Another { key: id },
-                false => Locked::KeyMissing { key: id },
+                true => SealError::KeyMismatch { key: id },
+                false => SealError::KeyMissing { key: id },
             });
         };
         let payload = Payload {
             msg: sealed,
-            aad: &bound_to(owner, name),
+            aad: &associated_data(owner, name),
         };
         match key.cipher.decrypt(&XNonce::from(nonce), payload) {
             Ok(plain) => Ok(plain.into()),
-            Err(_) => Err(Locked::Refused { key: id }),
+            Err(_) => Err(SealError::AuthenticationFailed { key: id }),
         }
     }
 
     /// Returns a destination's spec with its credential decrypted. Also returns the destination's previous credentials
     /// that are still valid at `now`, newest first.
-    pub(crate) fn unlock(
+    pub(crate) fn decrypt_spec(
         &self,
         tenant: &TenantId,
         destination: &Destination,
         now: Timestamp,
-    ) -> Result<(DestinationSpec, Vec<Bytes>), Locked> {
+    ) -> Result<(DestinationSpec, Vec<Bytes>), SealError> {
         let open = |stored: &Bytes| self.open(tenant, &destination.id, stored);
         let spec = DestinationSpec {
             credential: open(&destination.spec.credential)?,
             ..destination.spec.clone()
         };
-        let living = destination
+        let unexpired = destination
             .previous
             .iter()
             .filter(|previous| previous.until > now);
-        let previous = living
+        let previous = unexpired
             .map(|previous| open(&previous.credential))
             .collect::<Result<_, _>>()?;
         Ok((spec, previous))
@@ -328,7 +328,7 @@ impl Keyring {
 
     /// Returns how a credential is encrypted. This reads only the key's name, and does not decrypt anything.
     pub(crate) fn seal_state(&self, stored: &Bytes) -> SealState {
-        let Some(name) = name_of(stored) else {
+        let Some(name) = sealing_key_name(stored) else {
             return SealState::Unsealed;
         };
         match self.keys.iter().position(|key| key.name == name) {
@@ -344,25 +344,25 @@ impl Keyring {
         let Some(first) = self.keys.first() else {
             return false;
         };
-        !stored.is_empty() && name_of(stored) != Some(first.name.as_str())
+        !stored.is_empty() && sealing_key_name(stored) != Some(first.name.as_str())
     }
 }
 
 /// Returns the id of the key that encrypted a credential, or `None` if the credential is not encrypted.
-pub(crate) fn key_of(stored: &Bytes) -> Option<&str> {
-    name_of(stored).map(id_of)
+pub(crate) fn sealing_key_id(stored: &Bytes) -> Option<&str> {
+    sealing_key_name(stored).map(id_from_name)
 }
 
-fn name_of(stored: &Bytes) -> Option<&str> {
-    parts(stored).map(|(name, _, _)| name)
+fn sealing_key_name(stored: &Bytes) -> Option<&str> {
+    split_sealed(stored).map(|(name, _, _)| name)
 }
 
 fn is_sealed(stored: &Bytes) -> bool {
-    stored.first() == Some(&SEALED)
+    stored.first() == Some(&SEALED_MARKER)
 }
 
-fn parts(stored: &Bytes) -> Option<(&str, [u8; NONCE_BYTES], &[u8])> {
-    let (&[SEALED, length], rest) = stored.split_first_chunk::<2>()? else {
+fn split_sealed(stored: &Bytes) -> Option<(&str, [u8; NONCE_BYTES], &[u8])> {
+    let (&[SEALED_MARKER, length], rest) = stored.split_first_chunk::<2>()? else {
         return None;
     };
     let (name, rest) = rest.split_at_checked(usize::from(length))?;
@@ -372,7 +372,7 @@ fn parts(stored: &Bytes) -> Option<(&str, [u8; NONCE_BYTES], &[u8])> {
 
 /// Returns the authenticated data that binds an encrypted credential to its destination, so that it cannot be moved to
 /// another one. The parts are separated by zero bytes, which ids never contain.
-fn owner(tenant: &TenantId, destination: &DestinationId) -> Vec<u8> {
+fn credential_context(tenant: &TenantId, destination: &DestinationId) -> Vec<u8> {
     let parts = [
         DOMAIN,
         tenant.as_str().as_bytes(),
@@ -381,7 +381,7 @@ fn owner(tenant: &TenantId, destination: &DestinationId) -> Vec<u8> {
     parts.join(&0)
 }
 
-fn bound_to(owner: &[u8], key: &str) -> Vec<u8> {
+fn associated_data(owner: &[u8], key: &str) -> Vec<u8> {
     [owner, key.as_bytes()].join(&0)
 }
 

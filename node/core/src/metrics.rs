@@ -1,7 +1,7 @@
 //! Defines the names of all metrics. They are documented in `node/docs/metrics.md`, and a test checks that the two
 //! match.
 
-mod page;
+mod catalog;
 
 use std::sync::OnceLock;
 
@@ -9,7 +9,7 @@ use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 use pushrail_api::reasons;
 use pushrail_raft::metrics as raft;
 
-pub use page::{ALL, Metric, MetricType};
+pub use catalog::{ALL, MetricSpec, MetricType};
 
 use crate::telemetry;
 
@@ -83,11 +83,11 @@ pub const BUILD_INFO: &str = "pushrail_build_info";
 
 /// Histogram buckets in seconds. They range from the duration of a request over an idle loopback connection to the
 /// default timeout of an attempt.
-const SECONDS: &[f64] = &[
+const SECONDS_BUCKETS: &[f64] = &[
     0.000_25, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 20.0,
 ];
-const COUNTS: &[f64] = &[1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0];
-const BYTES: &[f64] = &[
+const COUNT_BUCKETS: &[f64] = &[1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0];
+const BYTES_BUCKETS: &[f64] = &[
     256.0,
     1_024.0,
     4_096.0,
@@ -99,36 +99,36 @@ const BYTES: &[f64] = &[
 ];
 
 /// Installs the metrics recorder. This happens once per process, so several nodes in one process share their metrics.
-pub fn start() -> &'static PrometheusHandle {
+pub fn install_recorder() -> &'static PrometheusHandle {
     static HANDLE: OnceLock<PrometheusHandle> = OnceLock::new();
     HANDLE.get_or_init(|| {
         let builder = PrometheusBuilder::new();
         let builder = builder
-            .set_buckets_for_metric(Matcher::Suffix("_seconds".to_owned()), SECONDS)
+            .set_buckets_for_metric(Matcher::Suffix("_seconds".to_owned()), SECONDS_BUCKETS)
             .and_then(|builder| {
-                builder.set_buckets_for_metric(Matcher::Full(raft::ENTRY_BATCHES.to_owned()), COUNTS)
+                builder.set_buckets_for_metric(Matcher::Full(raft::ENTRY_BATCHES.to_owned()), COUNT_BUCKETS)
             })
             .and_then(|builder| {
-                builder.set_buckets_for_metric(Matcher::Full(raft::ENTRY_BYTES.to_owned()), BYTES)
+                builder.set_buckets_for_metric(Matcher::Full(raft::ENTRY_BYTES.to_owned()), BYTES_BUCKETS)
             })
             .expect("the list of histogram buckets is not empty");
         let recorder = builder.build_recorder();
         let handle = recorder.handle();
         // If there is another recorder, as in tests, these metrics stay empty.
         metrics::set_global_recorder(recorder).ok();
-        describe();
-        begin_at_zero();
+        describe_all();
+        init_counters_to_zero();
         metrics::gauge!(BUILD_INFO, "version" => env!("CARGO_PKG_VERSION")).set(1.0);
         handle
     })
 }
 
-fn describe() {
+fn describe_all() {
     for metric in ALL {
         match metric.metric_type {
-            MetricType::Counter => metrics::describe_counter!(metric.name, metric.what),
-            MetricType::Gauge => metrics::describe_gauge!(metric.name, metric.what),
-            MetricType::Histogram => metrics::describe_histogram!(metric.name, metric.what),
+            MetricType::Counter => metrics::describe_counter!(metric.name, metric.description),
+            MetricType::Gauge => metrics::describe_gauge!(metric.name, metric.description),
+            MetricType::Histogram => metrics::describe_histogram!(metric.name, metric.description),
         }
     }
 }
@@ -178,7 +178,7 @@ const KNOWN_LABELS: &[(&str, &str, &[&str])] = &[
 ];
 
 /// Registers the counters with a value of zero, so that rates computed from them include their first increment.
-fn begin_at_zero() {
+fn init_counters_to_zero() {
     for metric in ALL {
         if metric.metric_type == MetricType::Counter && metric.labels.is_empty() {
             metrics::counter!(metric.name).absolute(0);

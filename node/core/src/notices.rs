@@ -22,143 +22,157 @@ use tokio::time::Instant;
 use tracing::{debug, warn};
 
 use crate::convert;
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
-use crate::operations::publish::ANSWER_WITHIN;
-use crate::telemetry::chain;
+use crate::operations::publish::PUBLISH_TIMEOUT;
+use crate::telemetry::error_chain;
 
 /// How often the leader checks for new notices.
-const INTERVAL: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// How far into the past a new leader looks for notices to publish. This is longer than a cluster is normally without a
 /// leader.
-const LOOKS_BACK: Span = Span::from_secs(10 * 60);
+const LOOKBACK: Span = Span::from_secs(10 * 60);
 /// How long after the end of a minute the attempt counters for that minute are considered complete.
-const SETTLES: Span = Span::from_secs(5);
+const SETTLE_DELAY: Span = Span::from_secs(5);
 /// The maximum number of published notices to remember. If a forgotten notice is published again, its idempotency key
 /// prevents a duplicate.
-const TOLD_MAX: usize = 10_000;
+const PUBLISHED_KEYS_MAX: usize = 10_000;
 /// The maximum number of notices in one publish call.
-const TOGETHER_MAX: usize = 100;
+const BATCH_NOTICES_MAX: usize = 100;
 
 /// The leader's progress in publishing notices, which determines what its next check covers.
-struct Watch {
+struct NoticeProgress {
     term: u64,
     since: Timestamp,
     candidates: NoticeCandidates,
     /// Whether `candidates` includes every destination that has changed after the time `since`. This is false for a new
     /// leader, and after hints were missed.
     has_all_candidates: bool,
-    told: HashSet<(TenantId, String)>,
+    published: HashSet<(TenantId, String)>,
 }
 
 /// Publishes notices while this node is the leader, until the future is dropped. Returns only on a fatal error, with
 /// the reason. If `operator` names a tenant, that tenant also receives the notices of all other tenants.
-pub(crate) async fn run(operations: Operations, operator: Option<TenantId>) -> String {
-    let mut watch: Option<Watch> = None;
+pub(crate) async fn run(operations: ApiOperations, operator: Option<TenantId>) -> String {
+    let mut progress: Option<NoticeProgress> = None;
     let mut changes = operations.replica().subscribe_changes();
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         let hints = changes.take();
         let now = operations.replica().lease().state_now();
-        let works = now > Timestamp::ZERO && !operations.replica().is_awaiting_resume();
-        let Some(leadership) = operations.replica().leadership().filter(|_| works) else {
-            watch = None;
+        let is_active = now > Timestamp::ZERO && !operations.replica().is_awaiting_resume();
+        let Some(leadership) = operations.replica().leadership().filter(|_| is_active) else {
+            progress = None;
             continue;
         };
-        let begun = watch.take().filter(|watch| watch.term == leadership.term);
-        let mut present = begun.unwrap_or_else(|| Watch {
+        let existing = progress
+            .take()
+            .filter(|progress| progress.term == leadership.term);
+        let mut current = existing.unwrap_or_else(|| NoticeProgress {
             term: leadership.term,
-            since: now.minus(LOOKS_BACK),
+            since: now.minus(LOOKBACK),
             candidates: NoticeCandidates::default(),
             has_all_candidates: false,
-            told: HashSet::new(),
+            published: HashSet::new(),
         });
-        present.has_all_candidates &= hints.is_some();
+        current.has_all_candidates &= hints.is_some();
         for hint in hints.unwrap_or_default() {
-            if let Hint::Health { destination: of, at } = hint {
-                present.candidates.add(of, at);
+            if let Hint::Health {
+                destination: destination_ref,
+                at,
+            } = hint
+            {
+                current.candidates.add(destination_ref, at);
             }
         }
-        match look(&operations, operator.as_ref(), &mut present, now).await {
+        match publish_new_notices(&operations, operator.as_ref(), &mut current, now).await {
             Ok(()) => {}
-            Err(Interrupted::Refused) => debug!("notices were not accepted by the Raft log; retrying"),
-            Err(Interrupted::Store(error)) => return chain(&error),
+            Err(NoticeCheckError::Rejected) => debug!("notices were not accepted by the Raft log; retrying"),
+            Err(NoticeCheckError::Store(error)) => return error_chain(&error),
         }
-        watch = Some(present);
+        progress = Some(current);
     }
 }
 
 /// Why a check did not finish.
-enum Interrupted {
+enum NoticeCheckError {
     /// The log is not accepting commands right now.
-    Refused,
+    Rejected,
     /// The state cannot be read.
     Store(StoreError),
 }
 
-async fn look(
-    operations: &Operations,
+async fn publish_new_notices(
+    operations: &ApiOperations,
     operator: Option<&TenantId>,
-    watch: &mut Watch,
+    progress: &mut NoticeProgress,
     now: Timestamp,
-) -> Result<(), Interrupted> {
-    let minutes_until = now.minus(SETTLES);
+) -> Result<(), NoticeCheckError> {
+    let minutes_until = now.minus(SETTLE_DELAY);
     let view = operations.replica().view();
-    let (mut candidates, has_all, since) = (watch.candidates.clone(), watch.has_all_candidates, watch.since);
+    let (mut candidates, has_all, since) = (
+        progress.candidates.clone(),
+        progress.has_all_candidates,
+        progress.since,
+    );
     let found = tokio::task::spawn_blocking(move || {
         if !has_all {
             // Hints may have been missed, so read the changed destinations from the state. Start slightly before
             // `since`: a hint arrives only after its entry is applied, so hints for entries just before `since` may be
             // missing too.
-            candidates.add_all(&view, since.minus(SETTLES))?;
+            candidates.add_all(&view, since.minus(SETTLE_DELAY))?;
         }
         let mut notices = find(&view, &candidates, since, minutes_until)?;
-        notices.extend(expiring_certificates(&view, now, TOGETHER_MAX)?);
+        notices.extend(expiring_certificates(&view, now, BATCH_NOTICES_MAX)?);
         Ok((notices, candidates, query::clock(&view)?))
     });
     let found: Result<(Vec<Notice>, NoticeCandidates, Timestamp), StoreError> =
-        propagate_panic(found.await).ok_or(Interrupted::Refused)?;
-    let (notices, mut candidates, clock) = found.map_err(Interrupted::Store)?;
+        propagate_panic(found.await).ok_or(NoticeCheckError::Rejected)?;
+    let (notices, mut candidates, clock) = found.map_err(NoticeCheckError::Store)?;
     let mut events = Vec::new();
     for notice in &notices {
-        let key = key(notice);
+        let key = idempotency_key(notice);
         for tenant in
             std::iter::once(&notice.tenant).chain(operator.filter(|tenant| **tenant != notice.tenant))
         {
-            let told = watch.told.contains(&(tenant.clone(), key.clone()));
-            if !told && operations.wants_notices(tenant).map_err(Interrupted::Store)? {
-                events.push(event(tenant, &key, notice));
+            let published = progress.published.contains(&(tenant.clone(), key.clone()));
+            if !published
+                && operations
+                    .subscribes_to_notices(tenant)
+                    .map_err(NoticeCheckError::Store)?
+            {
+                events.push(notice_to_event(tenant, &key, notice));
             }
         }
     }
-    for together in events.chunks(TOGETHER_MAX) {
+    for batch in events.chunks(BATCH_NOTICES_MAX) {
         let results = operations
-            .notify(together.to_vec(), Instant::now() + ANSWER_WITHIN)
+            .publish_notices(batch.to_vec(), Instant::now() + PUBLISH_TIMEOUT)
             .await;
-        for (event, result) in together.iter().zip(results) {
+        for (event, result) in batch.iter().zip(results) {
             match result {
                 // `KeyConflict` means that the notice's idempotency key is in use: the notice was already published,
                 // with different counts in its payload.
                 Ok(_) | Err(ApiError::KeyConflict { .. } | ApiError::NotFound { .. }) => {}
-                Err(ApiError::Invalid(why)) => {
+                Err(ApiError::Invalid(reason)) => {
                     warn!(
-                        ?why,
+                        why = ?reason,
                         event_type = event.event_type,
                         "skipping a notice that is not a valid event"
                     )
                 }
-                Err(_) => return Err(Interrupted::Refused),
+                Err(_) => return Err(NoticeCheckError::Rejected),
             }
             if let Ok(tenant) = event.tenant.parse() {
-                watch.told.insert((tenant, event.idempotency_key.clone()));
+                progress.published.insert((tenant, event.idempotency_key.clone()));
             }
         }
     }
-    if watch.told.len() > TOLD_MAX {
-        watch.told.clear();
+    if progress.published.len() > PUBLISHED_KEYS_MAX {
+        progress.published.clear();
     }
     candidates.remove_checked(minutes_until);
-    (watch.since, watch.candidates, watch.has_all_candidates) = (clock, candidates, true);
+    (progress.since, progress.candidates, progress.has_all_candidates) = (clock, candidates, true);
     record_warnings(operations, &notices).await
 }
 
@@ -166,17 +180,17 @@ async fn look(
 ///
 /// Order: this runs after the notices are published. If the leader fails in between, the next leader publishes them
 /// again, and their idempotency keys prevent duplicates.
-async fn record_warnings(operations: &Operations, notices: &[Notice]) -> Result<(), Interrupted> {
-    let deadline = Instant::now() + ANSWER_WITHIN;
+async fn record_warnings(operations: &ApiOperations, notices: &[Notice]) -> Result<(), NoticeCheckError> {
+    let deadline = Instant::now() + PUBLISH_TIMEOUT;
     let proposals = notices.iter().filter_map(|notice| {
         let NoticeDetails::CertificateExpiring {
-            destination_ref: of,
+            destination_ref,
             expires,
         } = notice.details
         else {
             return None;
         };
-        let (partition, tenant, destination) = of;
+        let (partition, tenant, destination) = destination_ref;
         let warning = RecordCertificateWarning {
             partition,
             tenant,
@@ -190,12 +204,12 @@ async fn record_warnings(operations: &Operations, notices: &[Notice]) -> Result<
         .iter()
         .all(Result::is_ok)
         .then_some(())
-        .ok_or(Interrupted::Refused)
+        .ok_or(NoticeCheckError::Rejected)
 }
 
 /// Returns a notice's idempotency key. The key is unique across tenants, because the operator's tenant receives the
 /// notices of all tenants.
-fn key(notice: &Notice) -> String {
+fn idempotency_key(notice: &Notice) -> String {
     let Notice {
         tenant,
         destination,
@@ -225,13 +239,13 @@ fn key(notice: &Notice) -> String {
     }
 }
 
-fn event(tenant: &TenantId, key: &str, notice: &Notice) -> v1::NewEvent {
-    let (event_type, more) = match &notice.details {
+fn notice_to_event(tenant: &TenantId, key: &str, notice: &Notice) -> v1::NewEvent {
+    let (event_type, extra_fields) = match &notice.details {
         NoticeDetails::Failing { failures, last } => {
-            let why = last.map(convert::health::failure).unwrap_or_default();
+            let reason = last.map(convert::health::describe_failure).unwrap_or_default();
             (
                 "pushrail.destination.failing",
-                json!({ "failures": failures, "why": why }),
+                json!({ "failures": failures, "why": reason }),
             )
         }
         NoticeDetails::Recovered => ("pushrail.destination.recovered", json!({})),
@@ -245,8 +259,8 @@ fn event(tenant: &TenantId, key: &str, notice: &Notice) -> v1::NewEvent {
         }
         NoticeDetails::DeadLetters { cause, count } => {
             let cause = convert::cause(*cause).as_str_name().trim_start_matches("CAUSE_");
-            let more = json!({ "cause": cause.to_lowercase(), "count": count });
-            ("pushrail.dead_letter.created", more)
+            let extra_fields = json!({ "cause": cause.to_lowercase(), "count": count });
+            ("pushrail.dead_letter.created", extra_fields)
         }
         NoticeDetails::Replayed { job, count, .. } => {
             let job = job.map(|job| job.to_string());
@@ -258,14 +272,14 @@ fn event(tenant: &TenantId, key: &str, notice: &Notice) -> v1::NewEvent {
         "destination": notice.destination,
         "kind": notice.kind,
     });
-    if let (Value::Object(payload), Value::Object(more)) = (&mut payload, more) {
-        payload.extend(more);
+    if let (Value::Object(payload), Value::Object(extra_fields)) = (&mut payload, extra_fields) {
+        payload.extend(extra_fields);
     }
     v1::NewEvent {
         tenant: tenant.to_string(),
         event_type: event_type.to_owned(),
         payload: payload.to_string().into(),
-        idempotency_key: shortened(key),
+        idempotency_key: hash_if_too_long(key),
         attributes: [
             ("tenant".to_owned(), notice.tenant.to_string()),
             ("destination".to_owned(), notice.destination.clone()),
@@ -279,7 +293,7 @@ fn event(tenant: &TenantId, key: &str, notice: &Notice) -> v1::NewEvent {
 }
 
 /// Replaces a notice's idempotency key with its hash if the key exceeds the length limit, which long ids can cause.
-fn shortened(key: &str) -> String {
+fn hash_if_too_long(key: &str) -> String {
     match key.len() <= pushrail_model::limits::IDEMPOTENCY_KEY_BYTES_MAX {
         true => key.to_owned(),
         false => format!("pushrail/{:032x}", xxhash_rust::xxh3::xxh3_128(key.as_bytes())),
@@ -303,34 +317,34 @@ mod tests {
     }
 
     #[test]
-    fn a_notice_says_what_happened_to_what() {
+    fn notice_names_event_and_destination() {
         let dead = NoticeDetails::DeadLetters {
             cause: Cause::TooLarge,
             count: 7,
         };
         let notice = notice("hook", dead);
-        let event = event(&"ops".parse().unwrap(), &key(&notice), &notice);
+        let event = notice_to_event(&"ops".parse().unwrap(), &idempotency_key(&notice), &notice);
 
         assert_eq!(
             (event.tenant.as_str(), event.event_type.as_str()),
             ("ops", "pushrail.dead_letter.created")
         );
         let payload: Value = serde_json::from_slice(&event.payload).unwrap();
-        let wanted = json!({
+        let expected = json!({
             "tenant": "acme", "destination": "hook", "kind": "webhook", "cause": "too_large", "count": 7,
         });
-        assert_eq!(payload, wanted);
+        assert_eq!(payload, expected);
     }
 
     #[test]
-    fn long_ids_have_a_key_that_fits() {
+    fn long_ids_fit_idempotency_key_limit() {
         let long = "d".repeat(128);
         let notice = notice(&long, NoticeDetails::Recovered);
         let mut other = notice.clone();
         other.tenant = "t".repeat(128).parse().unwrap();
 
-        let keys =
-            [&notice, &other].map(|notice| event(&notice.tenant, &key(notice), notice).idempotency_key);
+        let keys = [&notice, &other]
+            .map(|notice| notice_to_event(&notice.tenant, &idempotency_key(notice), notice).idempotency_key);
         assert!(keys.iter().all(|key| key.len() <= 256), "{keys:?}");
         assert_ne!(keys[0], keys[1]);
     }

@@ -8,8 +8,8 @@ pub(crate) mod error;
 pub(crate) mod event_types;
 pub(crate) mod expunge;
 pub(crate) mod filters;
-pub(crate) mod follow;
 pub(crate) mod log;
+pub(crate) mod long_poll;
 pub(crate) mod pack;
 pub(crate) mod parse;
 pub(crate) mod patterns;
@@ -18,11 +18,11 @@ pub(crate) mod preview;
 pub(crate) mod private;
 pub(crate) mod publish;
 pub(crate) mod query;
+mod query_limits;
 pub(crate) mod quotas;
 pub(crate) mod routing;
 pub(crate) mod settings;
 pub(crate) mod status;
-mod turns;
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
@@ -38,13 +38,13 @@ use pushrail_scripts::ScriptRunner;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::housekeeping::KeylessCount;
+use crate::gauges::KeylessCount;
 use crate::keyring::Keyring;
 use crate::operations::destination_test::DestinationTester;
-use crate::operations::quotas::Quotas;
-use crate::operations::routing::RoutingTables;
+use crate::operations::query_limits::TenantQueryLimiter;
+use crate::operations::quotas::QuotaChecker;
+use crate::operations::routing::RoutingCache;
 use crate::operations::settings::issuer::KeyGenerator;
-use crate::operations::turns::Turns;
 
 /// The configured limits of the API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,30 +55,30 @@ pub(crate) struct OperationLimits {
 
 /// The state and operations that the gRPC services share. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Operations {
-    inner: Arc<Inner>,
+pub(crate) struct ApiOperations {
+    inner: Arc<OperationsInner>,
 }
 
-struct Inner {
+struct OperationsInner {
     replica: Replica,
     net: OutboundNetwork,
     keyring: Arc<Keyring>,
     scripts: ScriptRunner,
     limits: OperationLimits,
     tester: DestinationTester,
-    routing: RoutingTables,
-    quotas: Quotas,
+    routing: RoutingCache,
+    quotas: QuotaChecker,
     hash_key: OnceLock<u64>,
-    publishing: FairShareLimiter,
-    followers: FairShareLimiter,
+    publish_memory: FairShareLimiter,
+    long_polls: FairShareLimiter,
     previews: FairShareLimiter,
     imports: Arc<Semaphore>,
-    turns: Turns,
+    query_limits: TenantQueryLimiter,
     key_generator: KeyGenerator,
     keyless_without_issuer: KeylessCount,
 }
 
-impl Operations {
+impl ApiOperations {
     /// Creates this node's API operations. They use `net` to check and test destinations, and `keyring` to encrypt
     /// their credentials.
     pub(crate) fn new(
@@ -89,21 +89,21 @@ impl Operations {
         tester: DestinationTester,
         scripts: ScriptRunner,
     ) -> Self {
-        let inner = Inner {
+        let inner = OperationsInner {
             replica,
             net,
             keyring,
             limits,
             tester,
             scripts,
-            routing: RoutingTables::default(),
-            quotas: Quotas::default(),
+            routing: RoutingCache::default(),
+            quotas: QuotaChecker::default(),
             hash_key: OnceLock::new(),
-            publishing: FairShareLimiter::new(publish::PUBLISHING_BYTES_MAX),
-            followers: FairShareLimiter::new(follow::FOLLOWERS_MAX),
+            publish_memory: FairShareLimiter::new(publish::PUBLISHING_BYTES_MAX),
+            long_polls: FairShareLimiter::new(long_poll::LONG_POLLS_MAX),
             previews: FairShareLimiter::new(preview::PREVIEWS_MAX),
             imports: Arc::new(Semaphore::new(1)),
-            turns: Turns::default(),
+            query_limits: TenantQueryLimiter::default(),
             key_generator: KeyGenerator::default(),
             keyless_without_issuer: KeylessCount::default(),
         };
@@ -141,21 +141,22 @@ impl Operations {
         events: Vec<v1::NewEvent>,
         trace: Option<Arc<TraceContext>>,
         until: Instant,
-    ) -> Vec<Result<publish::Accepted, error::ApiError>> {
-        if let Some(refusal) = self.publish_refusal() {
-            return vec![Err(refusal); events.len()];
+    ) -> Vec<Result<publish::AcceptedEvent, error::ApiError>> {
+        if let Some(rejection) = self.publish_rejection() {
+            return vec![Err(rejection); events.len()];
         }
-        let pause = publish::pause(self.replica().delivery_lag(), events.len(), until);
+        let pause = publish::backpressure_delay(self.replica().delivery_lag(), events.len(), until);
         if !pause.is_zero() {
             tokio::time::sleep(pause).await;
         }
         let mut bytes = HashMap::<&str, usize>::new();
         for event in &events {
-            *bytes.entry(&event.tenant).or_default() += publish::bytes(event);
+            *bytes.entry(&event.tenant).or_default() += publish::estimate_memory(event);
         }
         let shares = bytes.into_iter();
-        let shares = shares
-            .filter_map(|(tenant, bytes)| Some((tenant, self.inner.publishing.try_acquire(tenant, bytes)?)));
+        let shares = shares.filter_map(|(tenant, bytes)| {
+            Some((tenant, self.inner.publish_memory.try_acquire(tenant, bytes)?))
+        });
         let shares: HashMap<_, _> = shares.collect();
         // If a batch has events of several tenants, reject only the events of tenants that have reached their memory
         // limit.
@@ -166,13 +167,13 @@ impl Operations {
         let _shares: Vec<_> = shares.into_values().collect();
         let admitted = events.into_iter().zip(&has_room);
         let admitted = admitted.filter_map(|(event, has_room)| has_room.then_some(event));
-        let publisher = publish::Publisher {
+        let publisher = publish::EventPublisher {
             trace,
             ..self.publisher(false)
         };
         let mut results = publisher.publish(admitted.collect(), until).await.into_iter();
         let busy = Err(error::ApiError::Busy {
-            with: "events waiting to be accepted (at most 64 MiB for one tenant)",
+            resource: "events waiting to be accepted (at most 64 MiB for one tenant)",
         });
         let results = has_room
             .iter()
@@ -183,24 +184,24 @@ impl Operations {
     }
 
     /// Publishes notices, which are Pushrail's own events for a tenant.
-    pub(crate) async fn notify(
+    pub(crate) async fn publish_notices(
         &self,
         events: Vec<v1::NewEvent>,
         until: Instant,
-    ) -> Vec<Result<publish::Accepted, error::ApiError>> {
+    ) -> Vec<Result<publish::AcceptedEvent, error::ApiError>> {
         self.publisher(true).publish(events, until).await
     }
 
     /// Whether any of the tenant's routes subscribes to notices.
-    pub(crate) fn wants_notices(&self, tenant: &TenantId) -> Result<bool, StoreError> {
-        let routing = self.inner.routing.of(&self.inner.replica.view(), tenant)?;
-        Ok(routing.is_some_and(|routing| routing.wants_notices()))
+    pub(crate) fn subscribes_to_notices(&self, tenant: &TenantId) -> Result<bool, StoreError> {
+        let routing = self.inner.routing.get(&self.inner.replica.view(), tenant)?;
+        Ok(routing.is_some_and(|routing| routing.subscribes_to_notices()))
     }
 
     /// Returns the error to report if the cluster is rejecting all events. A restored cluster must not acknowledge
     /// events before it is resumed. The restore may be only a test, and the events would be lost when that cluster is
     /// deleted.
-    fn publish_refusal(&self) -> Option<error::ApiError> {
+    fn publish_rejection(&self) -> Option<error::ApiError> {
         if self.replica().is_awaiting_resume() {
             return Some(error::ApiError::Restored);
         }
@@ -209,8 +210,8 @@ impl Operations {
             .then_some(error::ApiError::DiskReserve)
     }
 
-    fn publisher(&self, are_notices: bool) -> publish::Publisher<'_, Replica> {
-        publish::Publisher {
+    fn publisher(&self, are_notices: bool) -> publish::EventPublisher<'_, Replica> {
+        publish::EventPublisher {
             log: &self.inner.replica,
             node: self.inner.replica.node(),
             limits: self.inner.limits,

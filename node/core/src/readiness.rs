@@ -16,13 +16,13 @@ const CAUGHT_UP_ENTRIES: u64 = 1000;
 
 /// The readiness of a node. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Readiness {
+pub(crate) struct NodeReadiness {
     replica: Replica,
     stopping: Arc<AtomicBool>,
 }
 
-impl Readiness {
-    pub(crate) fn of(replica: Replica) -> Self {
+impl NodeReadiness {
+    pub(crate) fn new(replica: Replica) -> Self {
         Self {
             replica,
             stopping: Arc::new(AtomicBool::new(false)),
@@ -35,24 +35,24 @@ impl Readiness {
     }
 
     /// Marks the node as stopping.
-    pub(crate) fn stop(&self) {
+    pub(crate) fn mark_stopping(&self) {
         self.stopping.store(true, Ordering::Release);
     }
 
     /// Returns why the node has failed, if it has.
-    pub(crate) fn why_dead(&self) -> Option<String> {
+    pub(crate) fn failure_reason(&self) -> Option<String> {
         self.replica.status().failed
     }
 
     /// Returns the reason why clients should use other nodes, or `None` if they can use this one.
-    pub(crate) fn why_unavailable(&self) -> Option<String> {
+    pub(crate) fn unavailable_reason(&self) -> Option<String> {
         let stopping = self.stopping.load(Ordering::Acquire);
-        why_unavailable(stopping, &self.replica.status()).or_else(|| self.why_drained())
+        unavailable_reason(stopping, &self.replica.status()).or_else(|| self.drained_reason())
     }
 
     /// If the node is drained, returns a message that says so. A drained node still serves calls, but load balancers
     /// should use other nodes.
-    fn why_drained(&self) -> Option<String> {
+    fn drained_reason(&self) -> Option<String> {
         let drained = self.replica.is_drained();
         drained.then(|| {
             "the node is drained; to put it back in service, run `pushrail node resume` or restart it"
@@ -68,35 +68,35 @@ impl Readiness {
     /// Returns why this node cannot serve calls that need a quorum, or `None` if it can. While this node holds a lease,
     /// an unresponsive leader is not such a reason: an election takes less time than a lease lasts, and calls wait for
     /// the new leader.
-    pub(crate) fn why_no_quorum(&self) -> Option<String> {
+    pub(crate) fn no_quorum_reason(&self) -> Option<String> {
         let stopping = self.stopping.load(Ordering::Acquire);
-        why_no_quorum(stopping, &self.replica.status(), &self.replica.lease())
+        no_quorum_reason(stopping, &self.replica.status(), &self.replica.lease())
     }
 
     /// Returns why the node is not ready, for example because there is no leader.
-    pub(crate) fn why_not_ready(&self) -> Option<String> {
+    pub(crate) fn not_ready_reason(&self) -> Option<String> {
         let status = self.replica.status();
         let stopping = self.stopping.load(Ordering::Acquire);
-        let apart = why_no_quorum(stopping, &status, &self.replica.lease());
-        apart.or_else(|| self.why_drained()).or_else(|| {
-            let without = status.leader.is_none();
-            without.then(|| "there is no leader; an election is in progress".to_owned())
+        let no_quorum = no_quorum_reason(stopping, &status, &self.replica.lease());
+        no_quorum.or_else(|| self.drained_reason()).or_else(|| {
+            let is_leaderless = status.leader.is_none();
+            is_leaderless.then(|| "there is no leader; an election is in progress".to_owned())
         })
     }
 }
 
-fn why_unavailable(stopping: bool, status: &ReplicaStatus) -> Option<String> {
-    if let Some(why) = &status.failed {
+fn unavailable_reason(stopping: bool, status: &ReplicaStatus) -> Option<String> {
+    if let Some(reason) = &status.failed {
         return Some(format!(
-            "the node's Raft replica has failed: {why}; see the node's log"
+            "the node's Raft replica has failed: {reason}; see the node's log"
         ));
     }
     stopping.then(|| "the node is stopping".to_owned())
 }
 
-fn why_no_quorum(stopping: bool, status: &ReplicaStatus, lease: &LeaseView) -> Option<String> {
-    if let Some(why) = why_unavailable(stopping, status) {
-        return Some(why);
+fn no_quorum_reason(stopping: bool, status: &ReplicaStatus, lease: &LeaseView) -> Option<String> {
+    if let Some(reason) = unavailable_reason(stopping, status) {
+        return Some(reason);
     }
     if !status.initialised {
         // Forming a new cluster would abandon the data of the cluster that has contacted this node.
@@ -117,7 +117,7 @@ fn why_no_quorum(stopping: bool, status: &ReplicaStatus, lease: &LeaseView) -> O
     if lease.is_held() {
         return None;
     }
-    let why = match status.leader {
+    let reason = match status.leader {
         None => "there is no leader".to_owned(),
         Some(leader) if leader == status.node => {
             "the node is the leader, but no majority has confirmed its leadership".to_owned()
@@ -125,6 +125,6 @@ fn why_no_quorum(stopping: bool, status: &ReplicaStatus, lease: &LeaseView) -> O
         Some(leader) => format!("the last known leader, node {leader}, has not granted this node a lease"),
     };
     Some(format!(
-        "{why}; if this persists, run `pushrail doctor`. If no node is ready, {NO_MAJORITY}"
+        "{reason}; if this persists, run `pushrail doctor`. If no node is ready, {NO_MAJORITY}"
     ))
 }

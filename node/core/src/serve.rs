@@ -23,27 +23,27 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use crate::admission::Admission;
-use crate::auth::Guard;
-use crate::certificates::{CertificateError, Certificates};
+use crate::admission::AdmissionControl;
+use crate::auth::AuthGuard;
+use crate::certificates::{CertificateError, NodeCertificates};
 use crate::config::Config;
 use crate::config::egress::EgressError;
 use crate::console_backend::ConsoleBackend;
-use crate::delivery::Delivery;
+use crate::delivery::DeliveryHandle;
 use crate::delivery::link_cache::LinkCache;
 use crate::http;
 use crate::keyring::{Keyring, KeyringError};
 use crate::operations::destination_test::DestinationTester;
-use crate::operations::{OperationLimits, Operations};
-use crate::probes::{self, Health};
-use crate::readiness::Readiness;
-use crate::serve::listener::{Listener, listen};
+use crate::operations::{ApiOperations, OperationLimits};
+use crate::probes::{self, ProbeState};
+use crate::readiness::NodeReadiness;
+use crate::serve::listener::{PortServer, bind};
 use crate::serve::single_node::SingleNode;
 use crate::serve::single_node::error::SingleNodeError;
 use crate::shards::balancer;
-use crate::sign_on::roles::Roles;
-use crate::sign_on::{SetupError, SignOn};
-use crate::{grpc, housekeeping, metrics, notices, upkeep};
+use crate::sign_on::roles::RoleMapping;
+use crate::sign_on::{SetupError, SingleSignOn};
+use crate::{gauges, grpc, metrics, notices, upkeep};
 
 pub mod exit;
 mod listener;
@@ -100,7 +100,7 @@ pub enum ServeError {
 
 /// The parts of a node's environment that tests can replace, such as the clock and the network.
 #[derive(Clone)]
-pub struct Environment {
+pub struct NodeEnvironment {
     /// The clock.
     pub clock: Arc<dyn Clock>,
     /// Which peers can be reached.
@@ -113,7 +113,7 @@ pub struct Environment {
     pub build: Option<BuildInfo>,
 }
 
-impl Default for Environment {
+impl Default for NodeEnvironment {
     fn default() -> Self {
         Self {
             clock: Arc::new(SystemClock),
@@ -126,40 +126,43 @@ impl Default for Environment {
 }
 
 /// A running node.
-pub struct Running {
+pub struct RunningNode {
     config: Config,
     replica: Replica,
-    delivery: Delivery,
-    readiness: Readiness,
-    services: grpc::health::Health,
-    guard: Guard,
+    delivery: DeliveryHandle,
+    readiness: NodeReadiness,
+    services: grpc::health::GrpcHealth,
+    guard: AuthGuard,
     // Watches the tasks that must keep running until the node stops.
     supervisor: TaskSupervisor,
-    health_follower: JoinHandle<()>,
+    health_task: JoinHandle<()>,
     background: Vec<JoinHandle<()>>,
-    api_listener: Listener,
-    http_listener: Listener,
+    api_listener: PortServer,
+    http_listener: PortServer,
     _single_node: Option<SingleNode>,
 }
 
 /// Starts a node, and returns once it is serving requests.
-pub fn start(config: Config, environment: Environment) -> BoxFuture<'static, Result<Running, ServeError>> {
+pub fn start(
+    config: Config,
+    environment: NodeEnvironment,
+) -> BoxFuture<'static, Result<RunningNode, ServeError>> {
     // Box the future, so that the node's code is compiled only in this crate and not again in each calling crate.
-    Box::pin(start_parts(config, environment))
+    Box::pin(start_components(config, environment))
 }
 
-async fn start_parts(config: Config, environment: Environment) -> Result<Running, ServeError> {
-    let metrics_handle = metrics::start();
+async fn start_components(config: Config, environment: NodeEnvironment) -> Result<RunningNode, ServeError> {
+    let metrics_handle = metrics::install_recorder();
     // Order: bind the listen addresses first, so that the node does not open its store if an address is already in use.
-    let api_listener = listen("listen", config.listen).await?;
-    let http_listener = listen("http_listen", config.http_listen).await?;
+    let api_listener = bind("listen", config.listen).await?;
+    let http_listener = bind("http_listen", config.http_listen).await?;
     let single_node = config
         .single_node
         .then(|| SingleNode::prepare(&config))
         .transpose()?;
-    let certificates = Certificates::load(&config.tls)?;
+    let certificates = NodeCertificates::load(&config.tls)?;
     let keyring = Arc::new(Keyring::load(&config.credentials)?);
-    if !keyring.seals() {
+    if !keyring.can_seal() {
         warn!(
             "no encryption key is configured (credentials.keys_file), so destination credentials are stored \
              unencrypted; after you add a key, rotate the credentials, because their unencrypted values remain \
@@ -168,16 +171,16 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     }
     let sign_on = config.sign_on.as_ref();
     let sign_on = sign_on
-        .map(|config| SignOn::new(config, Arc::clone(&keyring)))
+        .map(|config| SingleSignOn::new(config, Arc::clone(&keyring)))
         .transpose()?;
     let net = OutboundNetwork::new(NetConfig {
         allowed_networks: config.delivery.allowed_networks.clone(),
-        refused_networks: config.delivery.refused_networks.clone(),
+        refused_networks: config.delivery.blocked_networks.clone(),
         connect_timeout: config.delivery.connect_timeout,
         total_timeout: config.delivery.attempt_timeout,
         names: environment.names,
-        proxy: config.egress.open()?,
-        extra_roots: config.egress.roots()?,
+        proxy: config.egress.load_proxy()?,
+        extra_roots: config.egress.load_root_certificates()?,
         drivers: Some(DriverConfig {
             // `/proc/self/exe` refers to the running binary even after an upgrade has replaced the file.
             program: "/proc/self/exe".into(),
@@ -187,18 +190,18 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     let replica = Replica::start(
         ReplicaConfig {
             build: environment.build,
-            ..replica_config(&config, environment.peers, certificates.peers())
+            ..replica_config(&config, environment.peers, certificates.peer_tls())
         },
         Arc::clone(&environment.clock),
     )
     .await?;
     if let Some(single_node) = &single_node {
-        let listens = [config.peer_listen, api_listener.1, http_listener.1];
-        Box::pin(single_node.form(&replica, listens)).await?;
+        let listen_addresses = [config.peer_listen, api_listener.1, http_listener.1];
+        Box::pin(single_node.form_cluster(&replica, listen_addresses)).await?;
     }
     let supervisor = TaskSupervisor::default();
     let scripts = ScriptRunner::default();
-    let delivery = Delivery::start(
+    let delivery = DeliveryHandle::start(
         config.node_id,
         replica.clone(),
         LinkCache::new(net.clone(), replica.clone(), Arc::clone(&keyring)),
@@ -207,9 +210,9 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         &supervisor,
     )
     .map_err(ServeError::Delivery)?;
-    let readiness = Readiness::of(replica.clone());
+    let readiness = NodeReadiness::new(replica.clone());
     let clock = Arc::clone(&environment.clock);
-    let mut background = background(&supervisor, &replica, &keyring, clock);
+    let mut background = spawn_background_tasks(&supervisor, &replica, &keyring, clock);
     let verifying = upkeep::verify::run(replica.clone(), config.state.verify_every);
     background.push(tokio::spawn(
         supervisor.supervise_fallible("the state comparison scheduler", verifying),
@@ -218,7 +221,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         payload_bytes_max: config.publish.payload_bytes_max,
     };
     let tester = DestinationTester::new(config.delivery.attempt_timeout);
-    let operations = Operations::new(
+    let operations = ApiOperations::new(
         replica.clone(),
         net,
         Arc::clone(&keyring),
@@ -227,24 +230,24 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         scripts,
     );
     let keyless = operations.keyless_without_issuer().clone();
-    let housekeeping = housekeeping::run(replica.clone(), Arc::clone(&keyring), keyless, metrics_handle);
-    background.push(tokio::spawn(supervisor.supervise("housekeeping", housekeeping)));
+    let gauge_task = gauges::run(replica.clone(), Arc::clone(&keyring), keyless, metrics_handle);
+    background.push(tokio::spawn(supervisor.supervise("housekeeping", gauge_task)));
     let jobs = upkeep::jobs::run(operations.clone());
     background.push(tokio::spawn(
         supervisor.supervise_fallible("the job runner", jobs),
     ));
     let notices = notices::run(operations.clone(), config.notices.tenant.clone());
     background.push(tokio::spawn(supervisor.supervise_fallible("notices", notices)));
-    let guard = Guard::new(
+    let guard = AuthGuard::new(
         replica.clone(),
-        config.asks_for_keys(),
+        config.requires_api_keys(),
         config.auth.bootstrap_key_file.as_deref(),
         &keyring,
-        config.sign_on.as_ref().map(Roles::new),
+        config.sign_on.as_ref().map(RoleMapping::new),
     );
-    let admission = Admission::new(guard.clone());
-    let (routes, services) = grpc::router(&operations, admission.clone()).await;
-    let http_tls = certificates.http_port(config.node_id);
+    let admission = AdmissionControl::new(guard.clone());
+    let (routes, services) = grpc::build_router(&operations, admission.clone()).await;
+    let http_tls = certificates.http_port_tls(config.node_id);
     let in_process = routes.clone().into_axum_router();
     let console = Console {
         backend: Arc::new(ConsoleBackend {
@@ -254,19 +257,19 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
             sign_on,
         }),
         // With API keys required, the Host header needs no check, so a caller may use any host name.
-        is_local: http_listener.1.ip().is_loopback() && !guard.is_on(),
+        is_local: http_listener.1.ip().is_loopback() && !guard.is_enabled(),
         has_tls: http_tls.is_some(),
         receiver_page: environment.receiver_page,
     };
     // The HTTP API calls the same services as the gRPC port.
     let http_api = http::router(in_process, admission, console.is_local);
-    let recording = supervisor.supervise("the denied request recorder", guard.clone().record());
+    let recording = supervisor.supervise("the denied request recorder", guard.clone().run_denial_recorder());
     background.push(tokio::spawn(recording));
-    let api_tls = certificates.grpc_port(config.node_id);
-    let api_listener = Listener::start(PortKind::Grpc, api_listener, api_tls, routes, &supervisor);
-    let health_follower = services.clone().follow(readiness.clone());
-    let health_follower = tokio::spawn(supervisor.supervise("the health service", health_follower));
-    let health = Health {
+    let api_tls = certificates.grpc_port_tls(config.node_id);
+    let api_listener = PortServer::start(PortKind::Grpc, api_listener, api_tls, routes, &supervisor);
+    let health_task = services.clone().track_readiness(readiness.clone());
+    let health_task = tokio::spawn(supervisor.supervise("the health service", health_task));
+    let health = ProbeState {
         readiness: readiness.clone(),
         metrics_handle,
         guard: guard.clone(),
@@ -274,8 +277,8 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     let http_routes = probes::router(health)
         .merge(pushrail_console::router(console))
         .merge(http_api);
-    let http_routes = http::discovery::in_front_of(http_routes, replica.clone());
-    let http_listener = Listener::start(
+    let http_routes = http::discovery::add_routes(http_routes, replica.clone());
+    let http_listener = PortServer::start(
         PortKind::Http,
         http_listener,
         http_tls,
@@ -284,7 +287,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     );
     let certificates = supervisor.supervise(
         "the certificate watcher",
-        certificates.follow(replica.clone(), environment.clock),
+        certificates.watch_files(replica.clone(), environment.clock),
     );
     background.push(tokio::spawn(certificates));
     info!(
@@ -295,10 +298,11 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         "node started"
     );
     if single_node.is_some() {
-        let announcing = single_node::announce(config.clone(), replica.clone(), http_listener.address);
+        let announcing =
+            single_node::announce_when_ready(config.clone(), replica.clone(), http_listener.address);
         background.push(tokio::spawn(announcing));
     }
-    Ok(Running {
+    Ok(RunningNode {
         config,
         replica,
         delivery,
@@ -306,7 +310,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         services,
         guard,
         supervisor,
-        health_follower,
+        health_task,
         background,
         api_listener,
         http_listener,
@@ -315,7 +319,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
 }
 
 /// Starts the background tasks.
-fn background(
+fn spawn_background_tasks(
     supervisor: &TaskSupervisor,
     replica: &Replica,
     keyring: &Arc<Keyring>,
@@ -357,7 +361,7 @@ fn replica_config(config: &Config, peers: Arc<dyn PeerFilter>, tls: Option<PeerT
     }
 }
 
-impl Running {
+impl RunningNode {
     /// The address for gRPC clients.
     pub fn client_address(&self) -> SocketAddr {
         self.api_listener.address
@@ -375,8 +379,8 @@ impl Running {
 
     /// Resolves with the reason when the node has a fatal failure. The caller must then drop the node and exit with a
     /// non-zero code.
-    pub fn failed(&self) -> impl Future<Output = FatalError> + Send + 'static {
-        let (replica, a_moment_later) = (self.replica.wait_for_failure(), self.replica.wait_for_failure());
+    pub fn wait_for_failure(&self) -> impl Future<Output = FatalError> + Send + 'static {
+        let (replica, delayed_failure) = (self.replica.wait_for_failure(), self.replica.wait_for_failure());
         let supervisor = self.supervisor.clone();
         async move {
             let failure = tokio::select! {
@@ -388,7 +392,7 @@ impl Running {
             };
             // Wait briefly for the replica to report a failure too. A store failure can stop another component just
             // before it stops the replica, and only the replica's error describes the underlying cause.
-            timeout(SHARED_FAILURE_TIME, a_moment_later)
+            timeout(SHARED_FAILURE_TIME, delayed_failure)
                 .await
                 .unwrap_or(failure)
         }

@@ -5,6 +5,6 @@ pub mod plan;
 pub(crate) mod balancer;
 pub(crate) mod ownership;
 
-mod relief;
+mod load_rebalance;
 mod slots;
 mod spread;

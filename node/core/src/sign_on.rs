@@ -15,11 +15,11 @@ use tracing::{info, warn};
 
 use crate::config::sign_on::SignOnConfig;
 use crate::keyring::{Keyring, api_secret};
-use crate::sign_on::client::Client;
-use crate::sign_on::error::{ProviderError, SignOnError, printable};
-use crate::sign_on::pending::Pending;
-use crate::sign_on::provider::Provider;
-use crate::sign_on::roles::{Person, Roles};
+use crate::sign_on::client::OidcHttpClient;
+use crate::sign_on::error::{ProviderError, SignOnError, sanitize_message};
+use crate::sign_on::pending::PendingSignIn;
+use crate::sign_on::provider::OidcProvider;
+use crate::sign_on::roles::{RoleMapping, SsoUser};
 use crate::text_file;
 
 mod claims;
@@ -41,14 +41,14 @@ const SECRET_BYTES_MAX: usize = 4096;
 #[derive(Debug, thiserror::Error)]
 pub enum SetupError {
     /// A file is unreadable or has the wrong contents. The error does not show the contents.
-    #[error("cannot use {key} {path}: {why}")]
+    #[error("cannot use {key} {path}: {reason}")]
     File {
         /// The configuration key that names the file.
         key: &'static str,
         /// The file's path.
         path: PathBuf,
         /// The cause.
-        why: String,
+        reason: String,
     },
     /// TLS could not be set up.
     #[error("failed to set up TLS for the sign-on provider")]
@@ -60,26 +60,26 @@ pub enum SetupError {
 
 /// Checks the files that the configuration names, without contacting the provider.
 pub fn check(config: &SignOnConfig) -> Result<(), SetupError> {
-    SignOn::new(config, Arc::default()).map(drop)
+    SingleSignOn::new(config, Arc::default()).map(drop)
 }
 
 /// Signs people in with the configured provider.
-pub(crate) struct SignOn {
+pub(crate) struct SingleSignOn {
     config: SignOnConfig,
-    roles: Roles,
-    client: Client,
+    roles: RoleMapping,
+    client: OidcHttpClient,
     keyring: Arc<Keyring>,
     permits: Semaphore,
 }
 
-impl SignOn {
+impl SingleSignOn {
     /// Reads the configured files. Does not contact the provider, so that a node starts while the provider is down.
     pub(crate) fn new(config: &SignOnConfig, keyring: Arc<Keyring>) -> Result<Self, SetupError> {
-        client_secret(&config.client_secret_file)?;
+        read_client_secret(&config.client_secret_file)?;
         Ok(Self {
             config: config.clone(),
-            roles: Roles::new(config),
-            client: Client::new(config)?,
+            roles: RoleMapping::new(config),
+            client: OidcHttpClient::new(config)?,
             keyring,
             permits: Semaphore::new(CONCURRENCY_MAX),
         })
@@ -94,9 +94,9 @@ impl SignOn {
 
     /// Starts a sign-in that leads to the console page `next`.
     pub(crate) async fn start(&self, next: &str) -> Result<SignOnStart, SignOnError> {
-        let pending = Pending::new(next, now_seconds());
-        let cookie = pending.seal(&self.keyring).ok_or(SignOnError::Keyring)?;
-        let provider = self.limited(Provider::discover(&self.config, &self.client));
+        let pending = PendingSignIn::new(next, now_seconds());
+        let cookie = pending.to_cookie(&self.keyring).ok_or(SignOnError::Keyring)?;
+        let provider = self.run_with_limits(OidcProvider::discover(&self.config, &self.client));
         let url = provider.await?.authorization_url(&pending);
         Ok(SignOnStart { url, cookie })
     }
@@ -105,32 +105,37 @@ impl SignOn {
     pub(crate) async fn finish(
         &self,
         callback: &SignOnCallback<'_>,
-    ) -> Result<(Person, String), SignOnError> {
+    ) -> Result<(SsoUser, String), SignOnError> {
         // Order: check the state first. Until then, the request may be a link that another site made the browser open.
         let pending = callback
             .cookies
             .iter()
-            .filter_map(|cookie| Pending::open(cookie, &self.keyring, now_seconds()))
-            .find(|pending| api_secret::is_same(&pending.state, callback.state))
+            .filter_map(|cookie| PendingSignIn::from_cookie(cookie, &self.keyring, now_seconds()))
+            .find(|pending| api_secret::secrets_match(&pending.state, callback.state))
             .ok_or(SignOnError::NotStarted)?;
         if !callback.error.is_empty() || callback.code.is_empty() {
-            let (error, description) = (printable(callback.error), printable(callback.error_description));
+            let (error, description) = (
+                sanitize_message(callback.error),
+                sanitize_message(callback.error_description),
+            );
             info!(%error, %description, "the sign-on provider did not sign a person in");
             return Err(SignOnError::Declined { error });
         }
         let identify = async {
             // The file is read for each sign-in, so that the secret can be replaced without a restart.
-            let secret = client_secret(&self.config.client_secret_file)
+            let secret = read_client_secret(&self.config.client_secret_file)
                 .map_err(|error| ProviderError::new("read the client secret", &error))?;
-            let provider = Provider::discover(&self.config, &self.client).await?;
-            provider.identify(callback.code, &secret, &pending).await
+            let provider = OidcProvider::discover(&self.config, &self.client).await?;
+            provider.fetch_identity(callback.code, &secret, &pending).await
         };
-        let identity = self.limited(Box::pin(identify)).await?;
+        let identity = self.run_with_limits(Box::pin(identify)).await?;
 
         let groups = identity.groups.as_deref();
-        let person = self.roles.person(&identity.subject, groups.unwrap_or_default());
+        let person = self
+            .roles
+            .user_with_groups(&identity.subject, groups.unwrap_or_default());
         let (subject, email) = (identity.subject, identity.email);
-        let Some(role) = self.roles.role(&person) else {
+        let Some(role) = self.roles.highest_role(&person) else {
             let groups = groups.map(<[String]>::len);
             info!(%subject, %email, groups, "denied a sign-on because no group has a role");
             return Err(match groups {
@@ -147,7 +152,7 @@ impl SignOn {
     }
 
     /// Runs requests to the provider within the limits of time and concurrency, and logs their failure.
-    async fn limited<T>(
+    async fn run_with_limits<T>(
         &self,
         requests: impl Future<Output = Result<T, ProviderError>>,
     ) -> Result<T, SignOnError> {
@@ -156,8 +161,8 @@ impl SignOn {
             requests.await
         });
         let outcome = outcome.await.unwrap_or_else(|_| {
-            let why = format!("no complete response within {} s", STEP_TIME_MAX.as_secs());
-            Err(ProviderError::because("call the provider", &why))
+            let reason = format!("no complete response within {} s", STEP_TIME_MAX.as_secs());
+            Err(ProviderError::with_reason("call the provider", &reason))
         });
         outcome.map_err(|error| {
             warn!(issuer = %self.config.issuer, %error, "single sign-on failed");
@@ -166,16 +171,16 @@ impl SignOn {
     }
 }
 
-fn client_secret(path: &Path) -> Result<String, SetupError> {
-    let unusable = |why: String| SetupError::File {
+fn read_client_secret(path: &Path) -> Result<String, SetupError> {
+    let file_error = |reason: String| SetupError::File {
         key: "sign_on.client_secret_file",
         path: path.to_owned(),
-        why,
+        reason,
     };
-    let text = text_file::read(path).map_err(|error| unusable(error.to_string()))?;
+    let text = text_file::read(path).map_err(|error| file_error(error.to_string()))?;
     let secret = text.trim();
     if !(1..=SECRET_BYTES_MAX).contains(&secret.len()) || secret.contains(char::is_control) {
-        return Err(unusable(format!(
+        return Err(file_error(format!(
             "expected one line of 1 to {SECRET_BYTES_MAX} bytes"
         )));
     }

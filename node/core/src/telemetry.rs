@@ -20,7 +20,7 @@ use crate::telemetry::queue::LogQueue;
 pub const LOG_LINES_DROPPED_TOTAL: &str = "pushrail_log_lines_dropped_total";
 
 /// How long an exiting process waits for stderr to accept the remaining log lines.
-const FLUSH_LIMIT: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 static QUEUE: LogQueue = LogQueue::new();
 
@@ -38,7 +38,7 @@ pub fn start(config: &LogConfig) {
     let filter = filter.unwrap_or_else(|_| EnvFilter::new("info"));
     let lines = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(|| Line)
+        .with_writer(|| LogQueueWriter)
         // Turn off the subscriber's own error reports. It would print them directly to stderr, and panic if that write
         // fails.
         .log_internal_errors(false)
@@ -60,19 +60,19 @@ pub fn start(config: &LogConfig) {
 }
 
 /// Prints text that is not a log line, such as an error before the log starts.
-pub fn say(text: &str) {
+pub fn print_plain(text: &str) {
     start_writer();
     QUEUE.push(text.as_bytes());
 }
 
 /// Waits a limited time until all queued log lines are written. Call this before the process exits.
 pub(crate) fn flush() {
-    QUEUE.flush(FLUSH_LIMIT);
+    QUEUE.flush(FLUSH_TIMEOUT);
 }
 
 /// The number of dropped lines since the start.
 pub(crate) fn dropped_lines() -> u64 {
-    QUEUE.dropped()
+    QUEUE.dropped_count()
 }
 
 fn start_writer() {
@@ -86,9 +86,9 @@ fn start_writer() {
 }
 
 /// A writer that adds each log line to the queue.
-struct Line;
+struct LogQueueWriter;
 
-impl Write for Line {
+impl Write for LogQueueWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         QUEUE.push(bytes);
         Ok(bytes.len())
@@ -103,13 +103,13 @@ impl Write for Line {
 /// thread.
 fn log_panic(panic: &PanicHookInfo<'_>) {
     let thread = std::thread::current();
-    let place = panic.location().map(ToString::to_string).unwrap_or_default();
+    let location = panic.location().map(ToString::to_string).unwrap_or_default();
     // The backtrace is empty unless `RUST_BACKTRACE` enables it.
     let trace = std::backtrace::Backtrace::capture();
     let trace = (trace.status() == std::backtrace::BacktraceStatus::Captured).then(|| trace.to_string());
     tracing::error!(
         thread = thread.name().unwrap_or_default(),
-        place,
+        place = location,
         why = panic.payload_as_str().unwrap_or_default(),
         trace,
         "panicked"
@@ -117,7 +117,7 @@ fn log_panic(panic: &PanicHookInfo<'_>) {
 }
 
 /// Returns an error and its causes on one line.
-pub fn chain(error: &dyn Error) -> String {
+pub fn error_chain(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {
@@ -134,12 +134,12 @@ mod tests {
 
     #[derive(Debug, thiserror::Error)]
     #[error("outer")]
-    struct Outer(#[source] std::io::Error);
+    struct OuterError(#[source] std::io::Error);
 
     #[test]
-    fn a_chain_names_every_cause_once() {
-        let error = Outer(std::io::Error::other("inner"));
+    fn error_chain_lists_each_cause_once() {
+        let error = OuterError(std::io::Error::other("inner"));
 
-        assert_eq!(chain(&error), "outer: inner");
+        assert_eq!(error_chain(&error), "outer: inner");
     }
 }

@@ -17,13 +17,13 @@ use opentelemetry_sdk::resource::TelemetryResourceDetector;
 use pushrail_model::ids::NodeId;
 use tracing::{error, info};
 
-use crate::telemetry::chain;
-use crate::traces::exporter::Exporter;
+use crate::telemetry::error_chain;
+use crate::traces::exporter::BatchExporter;
 use crate::traces::queue::SpanQueue;
-use crate::traces::settings::{Sampling, Settings};
+use crate::traces::settings::{ExportSettings, SamplingConfig};
 
 /// How long an exiting process waits for the collector to accept the remaining spans.
-const FLUSH_LIMIT: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 const NAME: &str = "pushrail";
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -34,12 +34,12 @@ static TRACER: OnceLock<Tracer> = OnceLock::new();
 #[derive(Debug, thiserror::Error)]
 pub enum TracesError {
     /// A variable has an invalid value. The message never contains a value that could be a secret.
-    #[error("{name} {why}")]
+    #[error("{name} {reason}")]
     Variable {
         /// The variable's name.
         name: String,
         /// What is wrong with its value.
-        why: String,
+        reason: String,
     },
     /// The exporter could not be created.
     #[error("failed to set up the OTLP exporter")]
@@ -48,21 +48,21 @@ pub enum TracesError {
 
 /// Decides which spans are sampled, and queues them for export.
 pub(crate) struct Tracer {
-    sampling: Sampling,
+    sampling: SamplingConfig,
     scope: InstrumentationScope,
     queue: Arc<SpanQueue>,
 }
 
 /// Validates the `OTEL_*` variables and the files that they name.
-pub fn check() -> Result<(), TracesError> {
-    Settings::of_process().map(drop)
+pub fn check_environment() -> Result<(), TracesError> {
+    ExportSettings::from_env().map(drop)
 }
 
 /// Starts to export spans, if the environment asks for it. A node runs without traces if a variable is invalid, because
 /// a platform may set the variables for all of its programs, with values that only some of them support.
 pub(crate) fn start(node: NodeId) {
     if let Err(error) = try_start(node) {
-        error!(error = %chain(&error), "traces are not exported");
+        error!(error = %error_chain(&error), "traces are not exported");
     }
 }
 
@@ -75,12 +75,12 @@ pub(crate) fn tracer() -> Option<&'static Tracer> {
 /// Waits a limited time until the queued spans are exported. Call this before the process exits.
 pub(crate) fn flush() {
     if let Some(tracer) = tracer() {
-        tracer.queue.close(FLUSH_LIMIT);
+        tracer.queue.close(FLUSH_TIMEOUT);
     }
 }
 
 fn try_start(node: NodeId) -> Result<(), TracesError> {
-    let Some(settings) = Settings::of_process()? else {
+    let Some(settings) = ExportSettings::from_env()? else {
         return Ok(());
     };
     let resource = Resource::builder_empty()
@@ -91,7 +91,7 @@ fn try_start(node: NodeId) -> Result<(), TracesError> {
         .with_attributes(settings.resource.clone())
         .build();
     let queue = Arc::new(SpanQueue::new(settings.batching));
-    Exporter::spawn(&settings, &resource, Arc::clone(&queue)).map_err(TracesError::Exporter)?;
+    BatchExporter::spawn(&settings, &resource, Arc::clone(&queue)).map_err(TracesError::Exporter)?;
     // Log only the origin, because the rest of a URL can contain a token.
     let collector = settings.endpoint.origin().ascii_serialization();
     info!(collector, protocol = ?settings.protocol, "exporting traces");
@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     #[allow(clippy::print_stderr, reason = "`--no-capture` shows the measured time")]
-    fn tracing_that_is_off_allocates_nothing_and_takes_almost_no_time() {
+    fn disabled_tracing_has_no_overhead() {
         let mut headers = HeaderMap::new();
         for name in ["content-type", "te", "authorization", "grpc-timeout"] {
             headers.insert(name, HeaderValue::from_static("x"));
@@ -123,15 +123,17 @@ mod tests {
         // An event that is published over HTTP and delivered once makes both checks twice.
         let event = || {
             for _ in 0..2 {
-                assert!(context::of_headers(black_box(&headers)).is_none() && black_box(tracer()).is_none());
+                assert!(
+                    context::from_headers(black_box(&headers)).is_none() && black_box(tracer()).is_none()
+                );
             }
         };
 
         // Other processes can only slow a round down, so the fastest of many short rounds is free of their noise.
         let rounds = (0..500).map(|_| {
-            let began = Instant::now();
+            let started_at = Instant::now();
             (0..100).for_each(|_| event());
-            began.elapsed() / 100
+            started_at.elapsed() / 100
         });
         let fastest = rounds.min().unwrap();
 

@@ -19,7 +19,7 @@ pub(crate) const WEBHOOK: &str = "webhook";
 /// setting is used.
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
-pub(crate) struct Request {
+pub(crate) struct TransformedRequest {
     pub(crate) content_type: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     url: String,
@@ -29,9 +29,9 @@ pub(crate) struct Request {
     headers: BTreeMap<String, String>,
 }
 
-impl Request {
+impl TransformedRequest {
     /// Extracts the request from a transform's result.
-    pub(crate) fn of(output: &TransformOutput) -> Self {
+    pub(crate) fn from_output(output: &TransformOutput) -> Self {
         Self {
             content_type: output.content_type.clone(),
             url: output.url.clone(),
@@ -63,9 +63,10 @@ pub(crate) async fn run(
     events: Vec<ScriptEvent>,
 ) -> Vec<Result<TransformOutput, ScriptError>> {
     let outputs = scripts
-        .run_transform(tenant, &spec.transform, &target(spec), events)
+        .run_transform(tenant, &spec.transform, &script_target(spec), events)
         .await;
-    let check = |output: TransformOutput| match Request::of(&output).overrides(&spec.kind) {
+    let check = |output: TransformOutput| match TransformedRequest::from_output(&output).overrides(&spec.kind)
+    {
         Err(message) if !output.cancel => Err(ScriptError::Failed {
             summary: "the script's result cannot be sent".to_owned(),
             message,
@@ -76,7 +77,7 @@ pub(crate) async fn run(
 }
 
 /// Converts a stored event and its decoded payload to the form that scripts receive.
-pub(crate) fn script_event(event: &Event, payload: Bytes) -> ScriptEvent {
+pub(crate) fn to_script_event(event: &Event, payload: Bytes) -> ScriptEvent {
     ScriptEvent {
         id: event.id.to_string(),
         event_type: event.new.event_type.to_string(),
@@ -87,7 +88,7 @@ pub(crate) fn script_event(event: &Event, payload: Bytes) -> ScriptEvent {
     }
 }
 
-fn target(spec: &DestinationSpec) -> TransformTarget {
+fn script_target(spec: &DestinationSpec) -> TransformTarget {
     if spec.kind != WEBHOOK {
         return TransformTarget::default();
     }

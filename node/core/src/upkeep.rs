@@ -5,11 +5,11 @@
 //! the cluster is low on disk space. Each step queries the state for expired rows and proposes small commands one at a
 //! time, so that other entries can be applied in between. Retention writes nothing if no rows have expired.
 
+mod auto_disable;
 mod buckets;
 mod credentials;
 mod dead_letters;
 mod denied;
-mod disabled;
 mod event_keys;
 mod events;
 mod expunges;
@@ -36,15 +36,15 @@ use tracing::{debug, info, warn};
 
 use crate::keyring::Keyring;
 use crate::metrics::RETENTION_DROPPED_TOTAL;
-use crate::telemetry::chain;
+use crate::telemetry::error_chain;
 
 /// How often the leader checks whether retention is due. The check does not read the store.
-const INTERVAL: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The minimum pause between two retention runs while the cluster is low on disk space. The pause is also at least four
 /// times as long as the last run.
 const AT_RESERVE_PAUSE_MIN: Duration = Duration::from_secs(3);
 /// How long to wait for this node to apply a command.
-const APPLIED_WITHIN: Duration = Duration::from_secs(5);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum pause between two commands.
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 
@@ -52,45 +52,45 @@ const PAUSE_MAX: Duration = Duration::from_millis(100);
 /// reason. The node must then stop.
 pub(crate) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
     tokio::select! {
-        why = run_retention(replica.clone()) => why,
+        reason = run_retention(replica.clone()) => reason,
         // Changes to settings are completed independently of the hourly retention run.
-        why = settings::run(replica, keyring) => why,
+        reason = settings::run(replica, keyring) => reason,
     }
 }
 
 async fn run_retention(replica: Replica) -> String {
-    let mut last_run = LastRun::default();
+    let mut last_run = LastRetentionRun::default();
     let mut repeat_at = Instant::now();
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
         let now = replica.lease().state_now();
         let Some(leadership) = replica.leadership().filter(|_| now > Timestamp::ZERO) else {
-            last_run = LastRun::default();
+            last_run = LastRetentionRun::default();
             continue;
         };
-        let began = Instant::now();
+        let started_at = Instant::now();
         // While disk space is low, run retention repeatedly. An operator who shortens a retention period or discards
         // dead letters to free space must not have to wait for the next hourly run.
-        if replica.disk_reserve_reached() && began >= repeat_at {
-            last_run = LastRun::default();
+        if replica.disk_reserve_reached() && started_at >= repeat_at {
+            last_run = LastRetentionRun::default();
         }
-        let due = last_run.due(leadership.term, now);
+        let due = last_run.due_work(leadership.term, now);
         // A restored cluster's data is not changed until the cluster is resumed.
         if !due.any || replica.is_awaiting_resume() {
             continue;
         }
         match apply_retention(&replica, leadership.term, now, due.daily).await {
-            Ok(()) => last_run = LastRun::at(leadership.term, now),
-            Err(Interrupted::Refused) => debug!("a retention command was not accepted; retrying"),
-            Err(Interrupted::Store(error)) => return chain(&error),
+            Ok(()) => last_run = LastRetentionRun::new(leadership.term, now),
+            Err(RetentionError::Rejected) => debug!("a retention command was not accepted; retrying"),
+            Err(RetentionError::Store(error)) => return error_chain(&error),
         }
-        repeat_at = Instant::now() + (began.elapsed() * 4).max(AT_RESERVE_PAUSE_MIN);
+        repeat_at = Instant::now() + (started_at.elapsed() * 4).max(AT_RESERVE_PAUSE_MIN);
     }
 }
 
 /// When retention last ran.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct LastRun {
+struct LastRetentionRun {
     term: u64,
     hour: u32,
     day: u32,
@@ -98,13 +98,13 @@ struct LastRun {
 
 /// Which parts of retention are due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct DueParts {
+struct DueRetentionWork {
     any: bool,
     daily: bool,
 }
 
-impl LastRun {
-    fn at(term: u64, now: Timestamp) -> Self {
+impl LastRetentionRun {
+    fn new(term: u64, now: Timestamp) -> Self {
         Self {
             term,
             hour: now.hour(),
@@ -112,8 +112,8 @@ impl LastRun {
         }
     }
 
-    fn due(self, term: u64, now: Timestamp) -> DueParts {
-        DueParts {
+    fn due_work(self, term: u64, now: Timestamp) -> DueRetentionWork {
+        DueRetentionWork {
             any: (self.term, self.hour) != (term, now.hour()),
             // Events that were kept past their expiry are checked only once a day, because there may be many and most
             // are still needed. Request records expire after a month, so a daily check is enough for them too.
@@ -124,14 +124,14 @@ impl LastRun {
 
 /// Why a run was interrupted.
 #[derive(Debug)]
-enum Interrupted {
+enum RetentionError {
     /// This node is no longer the leader, or the log is not accepting commands right now.
-    Refused,
+    Rejected,
     /// The state cannot be read.
     Store(StoreError),
 }
 
-impl From<StoreError> for Interrupted {
+impl From<StoreError> for RetentionError {
     fn from(error: StoreError) -> Self {
         Self::Store(error)
     }
@@ -141,30 +141,30 @@ async fn apply_retention(
     replica: &Replica,
     term: u64,
     now: Timestamp,
-    daily_too: bool,
-) -> Result<(), Interrupted> {
+    include_daily: bool,
+) -> Result<(), RetentionError> {
     let mut retention = RetentionRun {
         replica: replica.clone(),
         term,
         now,
-        keepers: Arc::new(Vec::new()),
+        tenants: Arc::new(Vec::new()),
     };
-    retention.keepers = Arc::new(retention.query(|_, read, _| tenant_retentions(read)).await?);
-    disabled::disable(&retention).await?;
-    disabled::give_up_held(&retention).await?;
+    retention.tenants = Arc::new(retention.query(|_, read, _| tenant_retentions(read)).await?);
+    auto_disable::disable_failing(&retention).await?;
+    auto_disable::dead_letter_held_deliveries(&retention).await?;
     let dead_letters = dead_letters::expire(&retention).await?;
-    let buckets = buckets::drop_all(&retention).await?;
-    let events = events::drop_all(&retention).await?;
+    let buckets = buckets::delete_expired(&retention).await?;
+    let events = events::delete_expired(&retention).await?;
     // If dead letters have just expired, check the retained events too. An event may have been kept only for one of
     // those dead letters.
-    let retained = if daily_too || dead_letters > 0 {
-        retained::drop_all(&retention).await?
+    let retained = if include_daily || dead_letters > 0 {
+        retained::delete_unneeded(&retention).await?
     } else {
         0
     };
-    let requests = if daily_too {
-        denied::drop_all(&retention).await?;
-        requests::drop_all(&retention).await?
+    let requests = if include_daily {
+        denied::delete_expired(&retention).await?;
+        requests::delete_expired(&retention).await?
     } else {
         0
     };
@@ -184,7 +184,7 @@ struct RetentionRun {
     /// The time on the state's clock when the run started. A row that had expired by then is still expired when the
     /// command that deletes it is applied.
     now: Timestamp,
-    keepers: Arc<Vec<TenantRetention>>,
+    tenants: Arc<Vec<TenantRetention>>,
 }
 
 impl RetentionRun {
@@ -194,28 +194,36 @@ impl RetentionRun {
         query: impl FnOnce(&[TenantRetention], &dyn StoreReader, Timestamp) -> Result<T, StoreError>
         + Send
         + 'static,
-    ) -> Result<T, Interrupted> {
-        let (view, keepers, now) = (self.replica.view(), Arc::clone(&self.keepers), self.now);
-        let asked = tokio::task::spawn_blocking(move || query(&keepers, &view, now)).await;
-        propagate_panic(asked)
-            .ok_or(Interrupted::Refused)?
-            .map_err(Interrupted::from)
+    ) -> Result<T, RetentionError> {
+        let (view, tenants, now) = (self.replica.view(), Arc::clone(&self.tenants), self.now);
+        let result = tokio::task::spawn_blocking(move || query(&tenants, &view, now)).await;
+        propagate_panic(result)
+            .ok_or(RetentionError::Rejected)?
+            .map_err(RetentionError::from)
     }
 
-    /// Proposes a command that deletes rows, and then pauses like [`RetentionRun::carry_out`].
-    async fn propose(&self, what: &'static str, command: Command) -> Result<Dropped, Interrupted> {
-        let response = self.carry_out(what, command).await?;
+    /// Proposes a command that deletes rows, and then pauses like [`RetentionRun::propose_and_pause`].
+    async fn propose_deletion(
+        &self,
+        label: &'static str,
+        command: Command,
+    ) -> Result<DeletionResult, RetentionError> {
+        let response = self.propose_and_pause(label, command).await?;
         let Response::Swept {
             dropped,
             retained,
             more,
         } = response
         else {
-            warn!(what, ?response, "unexpected response to a retention command");
-            return Err(Interrupted::Refused);
+            warn!(
+                what = label,
+                ?response,
+                "unexpected response to a retention command"
+            );
+            return Err(RetentionError::Rejected);
         };
-        counter!(RETENTION_DROPPED_TOTAL, "what" => what).increment(dropped);
-        Ok(Dropped {
+        counter!(RETENTION_DROPPED_TOTAL, "what" => label).increment(dropped);
+        Ok(DeletionResult {
             dropped,
             moved: dropped + retained > 0,
             more,
@@ -223,28 +231,32 @@ impl RetentionRun {
     }
 
     /// Proposes a command, and then pauses for as long as it took, up to [`PAUSE_MAX`].
-    async fn carry_out(&self, what: &'static str, command: Command) -> Result<Response, Interrupted> {
-        let begun = Instant::now();
+    async fn propose_and_pause(
+        &self,
+        label: &'static str,
+        command: Command,
+    ) -> Result<Response, RetentionError> {
+        let started_at = Instant::now();
         let proposed = match self.replica.propose_as_leader(self.term, command).await {
             Ok(proposed) => proposed,
             Err(error) => {
-                debug!(%error, what, "a background command failed; retrying");
-                return Err(Interrupted::Refused);
+                debug!(%error, what = label, "a background command failed; retrying");
+                return Err(RetentionError::Rejected);
             }
         };
         // Wait until this node has applied the command, because the next query must see its result.
-        let applied = self.replica.await_applied(proposed.index, APPLIED_WITHIN).await;
+        let applied = self.replica.await_applied(proposed.index, APPLY_TIMEOUT).await;
         if applied.is_err() {
-            return Err(Interrupted::Refused);
+            return Err(RetentionError::Rejected);
         }
-        tokio::time::sleep(begun.elapsed().min(PAUSE_MAX)).await;
+        tokio::time::sleep(started_at.elapsed().min(PAUSE_MAX)).await;
         Ok(proposed.response)
     }
 }
 
 /// The result of a command.
 #[derive(Clone, Copy, Debug)]
-struct Dropped {
+struct DeletionResult {
     dropped: u64,
     /// Whether the command changed anything.
     moved: bool,
@@ -260,23 +272,23 @@ mod tests {
     const NOW: Timestamp = Timestamp(100 * Span::DAY.0);
 
     #[test]
-    fn a_new_leader_looks_through_everything_and_then_every_hour() {
-        let last_run = LastRun::at(7, NOW);
-        let all = DueParts {
+    fn retention_runs_on_new_term_then_hourly() {
+        let last_run = LastRetentionRun::new(7, NOW);
+        let all = DueRetentionWork {
             any: true,
             daily: true,
         };
 
-        assert_eq!(LastRun::default().due(7, NOW), all);
-        assert!(!last_run.due(7, NOW.plus(Span(Span::HOUR.0 - 1))).any);
+        assert_eq!(LastRetentionRun::default().due_work(7, NOW), all);
+        assert!(!last_run.due_work(7, NOW.plus(Span(Span::HOUR.0 - 1))).any);
         assert_eq!(
-            last_run.due(7, NOW.plus(Span::HOUR)),
-            DueParts {
+            last_run.due_work(7, NOW.plus(Span::HOUR)),
+            DueRetentionWork {
                 any: true,
                 daily: false
             }
         );
-        assert_eq!(last_run.due(7, NOW.plus(Span::DAY)), all);
-        assert_eq!(last_run.due(8, NOW), all);
+        assert_eq!(last_run.due_work(7, NOW.plus(Span::DAY)), all);
+        assert_eq!(last_run.due_work(8, NOW), all);
     }
 }

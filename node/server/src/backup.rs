@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 
 use pushrail_api::ClientError;
 use pushrail_api::convert;
-use pushrail_core::keyring::needed::needed_keys;
+use pushrail_core::keyring::required_keys::needed_keys;
 use pushrail_machine::digest::digest;
 use pushrail_machine::query;
 use pushrail_machine::store::StoreError;

@@ -17,7 +17,7 @@ use pushrail_cli::connection_args::ConnectionArgs;
 use pushrail_cli::error::CliError;
 use pushrail_cli::session::Session;
 use pushrail_cli::{cluster, doctor, profile, run_client};
-use pushrail_core::config::load::Flags;
+use pushrail_core::config::load::NodeFlags;
 use pushrail_core::serve;
 
 use crate::relay;
@@ -52,7 +52,7 @@ Examples:
   pushrail serve --config /etc/pushrail/node.toml
 
 Without --single-node, a new node waits until you run `pushrail cluster init` or `pushrail cluster add`.")]
-    Serve(Flags),
+    Serve(NodeFlags),
     /// Try Pushrail locally with three nodes and a test receiver in one process
     #[command(after_help = "\
 Examples:

@@ -16,11 +16,11 @@ use clap::ValueEnum;
 use futures::future::{join_all, select_all};
 use pushrail_cli::ports::NoFreePortError;
 use pushrail_cli::ports::loopback;
+use pushrail_core::config::parsers;
 use pushrail_core::config::problem::ConfigError;
-use pushrail_core::config::units;
 use pushrail_core::config::{Config, LogConfig, LogFormat};
-use pushrail_core::serve::{self, Environment, Running, ServeError, exit, open_files};
-use pushrail_core::telemetry::{self, chain, say};
+use pushrail_core::serve::{self, NodeEnvironment, RunningNode, ServeError, exit, open_files};
+use pushrail_core::telemetry::{self, error_chain, print_plain};
 use pushrail_model::ids::NodeId;
 use pushrail_raft::supervisor::TaskSupervisor;
 use tokio::signal::unix::{SignalKind, signal};
@@ -57,7 +57,7 @@ enum Format {
 }
 
 fn log_level(text: &str) -> Result<String, String> {
-    let rule = units::log_level();
+    let rule = parsers::log_level();
     (rule.parse)(text).ok_or_else(|| format!("expected {}", rule.allowed))
 }
 
@@ -116,12 +116,12 @@ pub fn main(flags: &Flags) -> ! {
     });
     open_files::raise_limit();
     match catch_unwind(AssertUnwindSafe(|| sandbox(flags))) {
-        Ok(Ok(())) => exit::end(exit::STOPPED),
+        Ok(Ok(())) => exit::flush_and_exit(exit::STOPPED),
         // The sandbox panicked. The panic has already been logged, so only the exit code is set.
-        Err(_) => exit::end(exit::INTERNAL),
+        Err(_) => exit::flush_and_exit(exit::INTERNAL),
         Ok(Err(error)) => {
-            say(&format!("error: sandbox: {}\n", chain(&error)));
-            exit::end(exit::FAILED)
+            print_plain(&format!("error: sandbox: {}\n", error_chain(&error)));
+            exit::flush_and_exit(exit::FAILED)
         }
     }
 }
@@ -138,7 +138,7 @@ fn sandbox(flags: &Flags) -> Result<(), SandboxError> {
     let (path, kept) = (directory.path.clone(), directory.is_kept());
     directory.remove_temporary()?;
     outcome?;
-    say(&messages::end(&path, kept));
+    print_plain(&messages::end(&path, kept));
     Ok(())
 }
 
@@ -161,7 +161,7 @@ async fn run(directory: &Directory, output: Format) -> Result<(), SandboxError> 
         why = sandbox.failed() => Some(why),
         _ = ended.recv() => None,
     };
-    say("stopping\n");
+    print_plain("stopping\n");
     tokio::select! {
         () = sandbox.stop() => {}
         _ = ended.recv() => {}
@@ -193,7 +193,7 @@ fn signals() -> Result<tokio::sync::mpsc::Receiver<()>, SandboxError> {
 struct Sandbox {
     receiver: Receiver,
     supervisor: TaskSupervisor,
-    nodes: Vec<Running>,
+    nodes: Vec<RunningNode>,
 }
 
 impl Sandbox {
@@ -205,10 +205,10 @@ impl Sandbox {
         let mut nodes = Vec::new();
         for (at, ports) in directory.ports.nodes.iter().enumerate() {
             let config = config(directory, at + 1, ports)?;
-            let environment = Environment {
+            let environment = NodeEnvironment {
                 receiver_page: Some(receiver.page()),
                 build: Some(version::build()),
-                ..Environment::default()
+                ..NodeEnvironment::default()
             };
             nodes.push(Box::pin(serve::start(config, environment)).await?);
         }
@@ -222,7 +222,7 @@ impl Sandbox {
 
     /// Resolves when a node or the receiver fails.
     async fn failed(&self) -> String {
-        let nodes = self.nodes.iter().map(|node| Box::pin(node.failed()));
+        let nodes = self.nodes.iter().map(|node| Box::pin(node.wait_for_failure()));
         tokio::select! {
             (failure, ..) = select_all(nodes) => failure.reason,
             failure = self.supervisor.wait_for_failure() => failure.reason,
@@ -234,7 +234,7 @@ impl Sandbox {
         // Stop the receiver first. Otherwise the nodes' shutdown would wait for the receiver's deliberately slow
         // responses.
         self.receiver.stop().await;
-        join_all(self.nodes.into_iter().map(Running::stop)).await;
+        join_all(self.nodes.into_iter().map(RunningNode::stop)).await;
     }
 }
 

@@ -13,7 +13,7 @@ use crate::operations::error::ApiError;
 pub(crate) const GRPC_PREFIX_BYTES: usize = 5;
 /// The error for a request that does not fit in the caller's share of the node's memory.
 pub(crate) const BUSY: ApiError = ApiError::Busy {
-    with: "requests in flight (the requests of one tenant or key can total at most 128 MiB)",
+    resource: "requests in flight (the requests of one tenant or key can total at most 128 MiB)",
 };
 /// The longest time for which a client may send nothing in the middle of a body. The time limit for the whole body is
 /// this duration plus the time that the body would take at `BYTES_PER_SECOND_MIN`.
@@ -22,7 +22,7 @@ const BYTES_PER_SECOND_MIN: usize = 32 * 1024;
 
 /// How a body declares its length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Framing {
+pub(crate) enum BodyFraming {
     /// The length is in the optional `content-length` header.
     Http,
     /// The length is in a prefix at the start of the body. The prefix does not count towards the size limit.
@@ -33,11 +33,11 @@ pub(crate) enum Framing {
 /// checked against the limits before the rest of the body arrives.
 pub(crate) async fn read(
     mut body: Body,
-    framing: Framing,
+    framing: BodyFraming,
     bytes_max: usize,
     mut share: Option<&mut FairSharePermit>,
 ) -> Result<Bytes, ApiError> {
-    let prefix = if framing == Framing::Grpc {
+    let prefix = if framing == BodyFraming::Grpc {
         GRPC_PREFIX_BYTES
     } else {
         0
@@ -62,15 +62,15 @@ pub(crate) async fn read(
     };
     let mut declared = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
     reserve(declared)?;
-    let began = Instant::now();
+    let started_at = Instant::now();
     // Most bodies arrive in one piece, which needs no copy.
-    let (mut only, mut joined) = (Bytes::new(), Vec::new());
+    let (mut single_chunk, mut joined) = (Bytes::new(), Vec::new());
     loop {
-        let received = only.len() + joined.len();
-        let earned = Duration::from_secs((received / BYTES_PER_SECOND_MIN) as u64);
-        let deadline = (began + earned).min(Instant::now()) + PAUSE_MAX;
+        let received = single_chunk.len() + joined.len();
+        let time_allowance = Duration::from_secs((received / BYTES_PER_SECOND_MIN) as u64);
+        let deadline = (started_at + time_allowance).min(Instant::now()) + PAUSE_MAX;
         let frame = match timeout_at(deadline, body.frame()).await {
-            Ok(None) if joined.is_empty() => return Ok(only),
+            Ok(None) if joined.is_empty() => return Ok(single_chunk),
             Ok(None) => return Ok(joined.into()),
             Ok(Some(Ok(frame))) => frame,
             Ok(Some(Err(_))) => {
@@ -84,14 +84,20 @@ pub(crate) async fn read(
         let Ok(data) = frame.into_data() else { continue };
         reserve(received + data.len())?;
         if received == 0 {
-            only = data;
+            single_chunk = data;
         } else {
             joined.reserve(declared.saturating_sub(joined.len()));
-            joined.extend_from_slice(&std::mem::take(&mut only));
+            joined.extend_from_slice(&std::mem::take(&mut single_chunk));
             joined.extend_from_slice(&data);
         }
-        let start = if joined.is_empty() { &only[..] } else { &joined };
-        if let (Framing::Grpc, Some([_, length @ ..])) = (framing, start.first_chunk::<GRPC_PREFIX_BYTES>()) {
+        let start = if joined.is_empty() {
+            &single_chunk[..]
+        } else {
+            &joined
+        };
+        if let (BodyFraming::Grpc, Some([_, length @ ..])) =
+            (framing, start.first_chunk::<GRPC_PREFIX_BYTES>())
+        {
             declared = prefix + u32::from_be_bytes(*length) as usize;
             reserve(declared)?;
         }
@@ -105,29 +111,47 @@ mod tests {
 
     use super::*;
 
-    /// Returns a body that yields `pieces`. After the last piece, the body ends if `ends` is true, and otherwise stalls
+    /// Returns a body that yields `chunks`. After the last piece, the body ends if `ends` is true, and otherwise stalls
     /// forever.
-    fn body(pieces: &[&'static [u8]], ends: bool) -> Body {
-        let pieces = stream::iter(pieces.to_vec()).map(Ok::<_, std::io::Error>);
-        Body::from_stream(pieces.chain(stream::pending().take(usize::from(!ends))))
+    fn chunked_body(chunks: &[&'static [u8]], ends: bool) -> Body {
+        let chunks = stream::iter(chunks.to_vec()).map(Ok::<_, std::io::Error>);
+        Body::from_stream(chunks.chain(stream::pending().take(usize::from(!ends))))
     }
 
     #[tokio::test]
-    async fn pieces_are_joined() {
-        let pieces = body(&[b"\0\0", b"\0\0\x03a", b"", b"bc"], true);
+    async fn joins_body_chunks() {
+        let chunks = chunked_body(&[b"\0\0", b"\0\0\x03a", b"", b"bc"], true);
 
-        let read = read(pieces, Framing::Grpc, 3, None).await;
+        let read = read(chunks, BodyFraming::Grpc, 3, None).await;
 
         assert_eq!(read.unwrap(), &b"\0\0\0\0\x03abc"[..]);
     }
 
     #[tokio::test]
-    async fn a_body_is_rejected_as_soon_as_it_is_known_not_to_fit() {
+    async fn rejects_oversized_body_early() {
         let mut share = FairShareLimiter::new(10).try_acquire("acme", 1).unwrap();
 
-        let declared = read(body(&[b"\0\0\0", b"\0\x09"], false), Framing::Grpc, 8, None).await;
-        let streamed = read(body(&[b"12345", b"6789"], false), Framing::Http, 8, None).await;
-        let no_room = read(body(&[b"12345"], false), Framing::Http, 8, Some(&mut share)).await;
+        let declared = read(
+            chunked_body(&[b"\0\0\0", b"\0\x09"], false),
+            BodyFraming::Grpc,
+            8,
+            None,
+        )
+        .await;
+        let streamed = read(
+            chunked_body(&[b"12345", b"6789"], false),
+            BodyFraming::Http,
+            8,
+            None,
+        )
+        .await;
+        let no_room = read(
+            chunked_body(&[b"12345"], false),
+            BodyFraming::Http,
+            8,
+            Some(&mut share),
+        )
+        .await;
 
         let too_large = Err(ApiError::RequestTooLarge { bytes: 9, limit: 8 });
         assert_eq!(

@@ -14,7 +14,7 @@ use pushrail_raft::replica::Replica;
 use tracing::debug;
 
 /// How often the counts of denied requests are recorded. A node that crashes loses at most one interval of counts.
-const INTERVAL: Duration = Duration::from_secs(10);
+const FLUSH_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The denied requests that are not recorded yet.
 #[derive(Debug, Default)]
@@ -22,7 +22,7 @@ pub(super) struct DeniedRequests(Mutex<BTreeMap<Option<ApiKeyId>, DenialSummary>
 
 impl DeniedRequests {
     /// Counts one denied request. `key` is `None` if the request had no valid key.
-    pub(super) fn count(&self, key: Option<ApiKeyId>, method: &str, address: &str, why: &str) {
+    pub(super) fn count_denial(&self, key: Option<ApiKeyId>, method: &str, address: &str, reason: &str) {
         let mut denied = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if denied.len() >= limits::COMMAND_DENIED_MAX && !denied.contains_key(&key) {
             return;
@@ -33,15 +33,15 @@ impl DeniedRequests {
             count: before + 1,
             method: method.to_owned(),
             address: address.to_owned(),
-            reason: why.to_owned(),
+            reason: reason.to_owned(),
         };
         denied.insert(key, last);
     }
 
     /// Records the counts periodically.
-    pub(super) async fn record(&self, replica: &Replica) {
+    pub(super) async fn flush_periodically(&self, replica: &Replica) {
         loop {
-            tokio::time::sleep(INTERVAL).await;
+            tokio::time::sleep(FLUSH_INTERVAL).await;
             self.flush(replica).await;
         }
     }

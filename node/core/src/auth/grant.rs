@@ -11,16 +11,16 @@ use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use url::Url;
 
-use crate::sign_on::roles::Person;
+use crate::sign_on::roles::SsoUser;
 
 /// The maximum length of an origin. All origins of a link must fit in one cookie.
 const ORIGIN_BYTES_MAX: usize = 200;
 
 /// What a link or a session allows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Grant {
-    pub(crate) purpose: Purpose,
-    pub(super) signer: Signer,
+pub(crate) struct AccessGrant {
+    pub(crate) purpose: GrantPurpose,
+    pub(super) signer: GrantSigner,
     /// The tenant, or `None` for all tenants.
     pub(crate) tenant: Option<String>,
     /// When the link's tenant was created. This distinguishes the tenant from an earlier or later tenant with the same
@@ -53,7 +53,7 @@ pub(crate) struct LinkOptions {
 
 /// What a grant is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Purpose {
+pub(crate) enum GrantPurpose {
     /// A portal link, which can only be exchanged for a portal session.
     Link,
     /// A session that was started with a portal link.
@@ -64,47 +64,47 @@ pub(crate) enum Purpose {
 
 /// The key that signs a grant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Signer {
+pub(super) enum GrantSigner {
     /// The grant is not tied to an API key, because the node did not require API keys when it created the grant.
     Nobody,
     Bootstrap,
     Key(String),
     /// The grant belongs to a person who used single sign-on. A hash of the provider takes the place of a key's hash.
-    Person(Person),
+    Person(SsoUser),
 }
 
-impl Grant {
+impl AccessGrant {
     /// Encodes the grant as a signed token.
     pub(super) fn sign(&self, key_hash: u128) -> String {
         let claims = serde_json::to_vec(self).expect("strings and numbers should always serialize to JSON");
         let claims = URL_SAFE_NO_PAD.encode(claims);
-        let signature = URL_SAFE_NO_PAD.encode(mac(key_hash, &claims).finalize().into_bytes());
+        let signature = URL_SAFE_NO_PAD.encode(compute_mac(key_hash, &claims).finalize().into_bytes());
         format!("{claims}.{signature}")
     }
 
     /// Decodes a token without verifying its signature. The caller uses the result to find the key that must have
     /// signed it.
-    pub(super) fn claimed(token: &str) -> Option<Self> {
+    pub(super) fn decode_unverified(token: &str) -> Option<Self> {
         let (claims, _) = token.split_once('.')?;
         serde_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()
     }
 }
 
 /// Whether this key signed the token.
-pub(super) fn is_signed(token: &str, key_hash: u128) -> bool {
+pub(super) fn is_signed_by(token: &str, key_hash: u128) -> bool {
     let (claims, signature) = token.split_once('.').unwrap_or_default();
     let signature = URL_SAFE_NO_PAD.decode(signature).unwrap_or_default();
-    mac(key_hash, claims).verify_slice(&signature).is_ok()
+    compute_mac(key_hash, claims).verify_slice(&signature).is_ok()
 }
 
-fn mac(key_hash: u128, claims: &str) -> Hmac<Sha256> {
+fn compute_mac(key_hash: u128, claims: &str) -> Hmac<Sha256> {
     let mac = Hmac::<Sha256>::new_from_slice(&key_hash.to_be_bytes())
         .expect("HMAC should accept a key of any length");
     mac.chain_update("pushrail console 1\n").chain_update(claims)
 }
 
 /// Parses an origin. Returns `None` unless the origin is safe to write into a content security policy.
-pub(crate) fn origin(text: &str) -> Option<String> {
+pub(crate) fn parse_origin(text: &str) -> Option<String> {
     // Reject long input first, because parsing an internationalized domain name takes many times its size in memory.
     if text.len() > 4 * ORIGIN_BYTES_MAX {
         return None;
@@ -123,10 +123,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_signature_fits_one_key_and_one_grant() {
-        let grant = Grant {
-            purpose: Purpose::Link,
-            signer: Signer::Key("backend".to_owned()),
+    fn signature_is_bound_to_key_and_grant() {
+        let grant = AccessGrant {
+            purpose: GrantPurpose::Link,
+            signer: GrantSigner::Key("backend".to_owned()),
             tenant: Some("acme".to_owned()),
             tenant_created_micros: None,
             writes: false,
@@ -137,25 +137,27 @@ mod tests {
         };
 
         let token = grant.sign(7);
-        let wider = Grant {
+        let wider = AccessGrant {
             tenant: None,
             ..grant.clone()
         }
         .sign(8);
         let (claims, signature) = (wider.split_once('.').unwrap().0, token.split_once('.').unwrap().1);
 
-        assert_eq!(Grant::claimed(&token), Some(grant));
-        assert!(is_signed(&token, 7) && !is_signed(&token, 8));
-        assert!(!is_signed(&format!("{claims}.{signature}"), 7) && !is_signed(&format!("{claims}."), 7));
+        assert_eq!(AccessGrant::decode_unverified(&token), Some(grant));
+        assert!(is_signed_by(&token, 7) && !is_signed_by(&token, 8));
+        assert!(
+            !is_signed_by(&format!("{claims}.{signature}"), 7) && !is_signed_by(&format!("{claims}."), 7)
+        );
     }
 
     #[test]
-    fn an_origin_is_a_scheme_a_host_and_a_port() {
+    fn origin_allows_only_scheme_host_port() {
         assert_eq!(
-            origin("https://App.example.com:443/").unwrap(),
+            parse_origin("https://App.example.com:443/").unwrap(),
             "https://app.example.com"
         );
-        for wrong in [
+        for invalid in [
             "*",
             "https://*.example.com",
             "https://a;b",
@@ -163,7 +165,7 @@ mod tests {
             "https://u@a",
             "ftp://a",
         ] {
-            assert_eq!(origin(wrong), None, "{wrong}");
+            assert_eq!(parse_origin(invalid), None, "{invalid}");
         }
     }
 }

@@ -9,11 +9,11 @@ use pushrail_model::time::{Span, Timestamp};
 
 /// How many days before a certificate expires the warnings start. This leaves time to renew it by hand, and most
 /// automatic renewals have already happened by then.
-const DAYS_BEFORE: u64 = CERTIFICATE_WARNING.0 / Span::DAY.0;
+const WARNING_DAYS: u64 = CERTIFICATE_WARNING.0 / Span::DAY.0;
 
 /// The earliest expiry among the certificates in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct End {
+pub(super) struct CertificateExpiration {
     /// The value of the `kind` label in the certificate expiry metric.
     pub(super) kind: &'static str,
     /// The configuration key that names the file.
@@ -26,38 +26,42 @@ pub(super) struct End {
 
 /// A reminder about a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Notice {
+pub(super) enum ExpiryNotice {
     /// The certificate expires in this many whole days.
     Soon(u64),
     /// The certificate expired this many whole days ago.
-    Ended(u64),
+    Expired(u64),
 }
 
 /// The last reminder for each configuration key.
 #[derive(Debug, Default)]
-pub(super) struct Reminder(BTreeMap<&'static str, (Timestamp, Notice)>);
+pub(super) struct ExpiryReminder(BTreeMap<&'static str, (Timestamp, ExpiryNotice)>);
 
-impl Reminder {
+impl ExpiryReminder {
     /// Returns the reminder to log now, or `None` if no reminder is due or the same one was already logged. A reminder
     /// includes the number of days until or since the expiry, so it changes once a day.
-    pub(super) fn notice(&mut self, end: &End, now: Timestamp) -> Option<Notice> {
-        let Some(notice) = of(end.at, now) else {
+    pub(super) fn next_notice(
+        &mut self,
+        end: &CertificateExpiration,
+        now: Timestamp,
+    ) -> Option<ExpiryNotice> {
+        let Some(notice) = notice_for_expiry(end.at, now) else {
             self.0.remove(end.key);
             return None;
         };
-        let said = self.0.insert(end.key, (end.at, notice));
-        (said != Some((end.at, notice))).then_some(notice)
+        let previous = self.0.insert(end.key, (end.at, notice));
+        (previous != Some((end.at, notice))).then_some(notice)
     }
 }
 
 /// Returns the reminder that applies at `now` to a certificate that expires at `end`, if any.
-pub(super) fn of(end: Timestamp, now: Timestamp) -> Option<Notice> {
+pub(super) fn notice_for_expiry(end: Timestamp, now: Timestamp) -> Option<ExpiryNotice> {
     let days = |span: Span| span.0 / Span::DAY.0;
     if now >= end {
-        return Some(Notice::Ended(days(now.since(end))));
+        return Some(ExpiryNotice::Expired(days(now.since(end))));
     }
-    let left = days(end.since(now));
-    (left < DAYS_BEFORE).then_some(Notice::Soon(left))
+    let days_left = days(end.since(now));
+    (days_left < WARNING_DAYS).then_some(ExpiryNotice::Soon(days_left))
 }
 
 #[cfg(test)]
@@ -68,8 +72,8 @@ mod tests {
         Timestamp(hours * Span::HOUR.0)
     }
 
-    fn end(at: Timestamp) -> End {
-        End {
+    fn expiration_at(at: Timestamp) -> CertificateExpiration {
+        CertificateExpiration {
             kind: "peer",
             key: "k",
             path: PathBuf::new(),
@@ -78,26 +82,37 @@ mod tests {
     }
 
     #[test]
-    fn an_end_is_spoken_of_daily_from_two_weeks_before_it() {
-        let mut reminder = Reminder::default();
-        let ends = end(hours(20 * 24));
+    fn reminds_daily_two_weeks_before_expiry() {
+        let mut reminder = ExpiryReminder::default();
+        let ends = expiration_at(hours(20 * 24));
 
-        let said: Vec<Notice> = (0..22 * 24)
-            .filter_map(|hour| reminder.notice(&ends, hours(hour)))
+        let notices: Vec<ExpiryNotice> = (0..22 * 24)
+            .filter_map(|hour| reminder.next_notice(&ends, hours(hour)))
             .collect();
 
-        let before = (0..14).rev().map(Notice::Soon);
-        let all: Vec<Notice> = before.chain([Notice::Ended(0), Notice::Ended(1)]).collect();
-        assert_eq!(said, all);
+        let before = (0..14).rev().map(ExpiryNotice::Soon);
+        let all: Vec<ExpiryNotice> = before
+            .chain([ExpiryNotice::Expired(0), ExpiryNotice::Expired(1)])
+            .collect();
+        assert_eq!(notices, all);
     }
 
     #[test]
-    fn a_renewed_certificate_is_spoken_of_by_its_own_end() {
-        let mut reminder = Reminder::default();
+    fn renewal_resets_expiry_reminders() {
+        let mut reminder = ExpiryReminder::default();
 
-        assert_eq!(reminder.notice(&end(hours(30)), hours(0)), Some(Notice::Soon(1)));
-        assert_eq!(reminder.notice(&end(hours(31)), hours(0)), Some(Notice::Soon(1)));
-        assert_eq!(reminder.notice(&end(hours(9000)), hours(0)), None);
-        assert_eq!(reminder.notice(&end(hours(31)), hours(0)), Some(Notice::Soon(1)));
+        assert_eq!(
+            reminder.next_notice(&expiration_at(hours(30)), hours(0)),
+            Some(ExpiryNotice::Soon(1))
+        );
+        assert_eq!(
+            reminder.next_notice(&expiration_at(hours(31)), hours(0)),
+            Some(ExpiryNotice::Soon(1))
+        );
+        assert_eq!(reminder.next_notice(&expiration_at(hours(9000)), hours(0)), None);
+        assert_eq!(
+            reminder.next_notice(&expiration_at(hours(31)), hours(0)),
+            Some(ExpiryNotice::Soon(1))
+        );
     }
 }

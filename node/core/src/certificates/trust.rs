@@ -9,11 +9,11 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, Error, RootCertStore};
 
-use crate::certificates::load::provider;
+use crate::certificates::load::crypto_provider;
 
 /// Why peers would reject a certificate.
 #[derive(Debug, thiserror::Error)]
-pub enum Distrust {
+pub enum TrustError {
     /// The chain does not lead to a trusted authority.
     #[error("it is not signed by any CA in tls.peer_ca_file")]
     Unsigned,
@@ -26,61 +26,61 @@ pub enum Distrust {
 }
 
 /// Checks a newly issued certificate against its authority's certificate. Both are in PEM format.
-pub fn verify_issued(certificate: &str, authority: &str) -> Result<(), Distrust> {
+pub fn verify_issued(certificate: &str, authority: &str) -> Result<(), TrustError> {
     let read = |pem: &str| {
-        CertificateDer::from_pem_slice(pem.as_bytes()).map_err(|error| Distrust::Other(error.to_string()))
+        CertificateDer::from_pem_slice(pem.as_bytes()).map_err(|error| TrustError::Other(error.to_string()))
     };
     let authority = read(authority)?;
     // Check the CA certificate's validity period explicitly. Nodes ignore that period, but most API clients do not.
     let parsed = x509_parser::parse_x509_certificate(&authority);
     if parsed.is_ok_and(|(_, parsed)| !parsed.validity().is_valid()) {
-        return Err(Distrust::Time(
+        return Err(TrustError::Time(
             "the CA certificate has expired or is not valid yet".to_owned(),
         ));
     }
     let mut roots = RootCertStore::empty();
     roots.add(authority)?;
-    verify(&[read(certificate)?], &Arc::new(roots), None)
+    verify_chain(&[read(certificate)?], &Arc::new(roots), None)
 }
 
 /// Checks that a certificate chain is valid both as a server and as a client certificate. If `host` is given, also
 /// checks that the certificate covers that host.
-pub(super) fn verify(
+pub(super) fn verify_chain(
     chain: &[CertificateDer<'_>],
     roots: &Arc<RootCertStore>,
     host: Option<&str>,
-) -> Result<(), Distrust> {
-    let (own, intermediates) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
-    let (parsed, now) = (ParsedCertificate::try_from(own)?, UnixTime::now());
-    let algorithms = provider().signature_verification_algorithms.all;
+) -> Result<(), TrustError> {
+    let (leaf, intermediates) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
+    let (parsed, now) = (ParsedCertificate::try_from(leaf)?, UnixTime::now());
+    let algorithms = crypto_provider().signature_verification_algorithms.all;
     verify_server_cert_signed_by_trust_anchor(&parsed, roots, intermediates, now, algorithms)?;
-    WebPkiClientVerifier::builder_with_provider(Arc::clone(roots), provider())
+    WebPkiClientVerifier::builder_with_provider(Arc::clone(roots), crypto_provider())
         .build()
-        .map_err(|error| Distrust::Other(error.to_string()))?
-        .verify_client_cert(own, intermediates, now)?;
+        .map_err(|error| TrustError::Other(error.to_string()))?
+        .verify_client_cert(leaf, intermediates, now)?;
     if let Some(name) = host.and_then(|host| ServerName::try_from(host).ok()) {
         verify_server_name(&parsed, &name)?;
     }
     Ok(())
 }
 
-impl From<Error> for Distrust {
+impl From<Error> for TrustError {
     fn from(error: Error) -> Self {
-        let Error::InvalidCertificate(why) = error else {
+        let Error::InvalidCertificate(reason) = error else {
             return Self::Other(error.to_string());
         };
         if matches!(
-            why,
+            reason,
             CertificateError::UnknownIssuer | CertificateError::BadSignature
         ) {
             Self::Unsigned
         } else if matches!(
-            why,
+            reason,
             CertificateError::ExpiredContext { .. } | CertificateError::NotValidYetContext { .. }
         ) {
-            Self::Time(why.to_string())
+            Self::Time(reason.to_string())
         } else {
-            Self::Other(why.to_string())
+            Self::Other(reason.to_string())
         }
     }
 }

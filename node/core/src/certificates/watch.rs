@@ -3,33 +3,33 @@
 use std::path::PathBuf;
 
 use crate::certificates::CertificateError;
-use crate::certificates::reminder::End;
-use crate::config::tls::NamedFile;
+use crate::certificates::reminder::CertificateExpiration;
+use crate::config::tls::ConfiguredFile;
 
 /// A TLS configuration that is built from a set of files. Its parts are shared with the ports that use it.
-pub(super) trait Side: Sized {
+pub(super) trait ReloadableTls: Sized {
     /// Builds the TLS configuration from the contents of the files. `contents` is in the same order as `files`.
-    fn read(files: &[NamedFile<'_>], contents: &[Vec<u8>]) -> Result<Self, CertificateError>;
+    fn read(files: &[ConfiguredFile<'_>], contents: &[Vec<u8>]) -> Result<Self, CertificateError>;
 
     /// Replaces this configuration with a newer one.
     fn replace(&mut self, newer: Self);
 
     /// Returns when the certificates in this TLS configuration expire.
-    fn ends(&self) -> &[End];
+    fn expirations(&self) -> &[CertificateExpiration];
 }
 
 /// The result of checking the files.
-pub(super) enum Change {
+pub(super) enum ReloadResult {
     /// There is no change to apply or report.
     None,
     /// The new contents are in use. The string lists the configuration keys of the files.
     Applied(String),
     /// The new contents cannot be used. The same contents are reported only once.
-    Refused(CertificateError),
+    Rejected(CertificateError),
 }
 
 /// A set of watched certificate files, and the TLS configuration that was built from them.
-pub(super) struct Watched<T> {
+pub(super) struct WatchedFiles<T> {
     files: Vec<(&'static str, PathBuf)>,
     current: T,
     in_use: Vec<Vec<u8>>,
@@ -39,9 +39,9 @@ pub(super) struct Watched<T> {
     seen: Option<Vec<Vec<u8>>>,
 }
 
-impl<T: Side> Watched<T> {
-    pub(super) fn start(files: &[NamedFile<'_>]) -> Result<Self, CertificateError> {
-        let contents = contents(files)?;
+impl<T: ReloadableTls> WatchedFiles<T> {
+    pub(super) fn start(files: &[ConfiguredFile<'_>]) -> Result<Self, CertificateError> {
+        let contents = read_files(files)?;
         Ok(Self {
             files: files
                 .iter()
@@ -59,7 +59,7 @@ impl<T: Side> Watched<T> {
     }
 
     /// Returns the latest contents of the certificate file if they differ from the certificate in use.
-    pub(super) fn unused_certificate(&self) -> Option<&Vec<u8>> {
+    pub(super) fn pending_certificate(&self) -> Option<&Vec<u8>> {
         let seen = self.seen.as_ref()?.first();
         seen.filter(|_| seen != self.in_use.first())
     }
@@ -67,47 +67,50 @@ impl<T: Side> Watched<T> {
     /// Reads the files and applies any change. The files may be replaced one at a time, so new contents are applied
     /// only after two consecutive calls have read the same contents. `check` must also accept them. Rejected contents
     /// are checked again on each call, because a certificate may become valid later.
-    pub(super) fn look(&mut self, check: impl FnOnce(&T, &[Vec<u8>]) -> Result<(), String>) -> Change {
-        let files: Vec<NamedFile<'_>> = self
+    pub(super) fn reload_if_changed(
+        &mut self,
+        check: impl FnOnce(&T, &[Vec<u8>]) -> Result<(), String>,
+    ) -> ReloadResult {
+        let files: Vec<ConfiguredFile<'_>> = self
             .files
             .iter()
-            .map(|(key, path)| NamedFile { key, path })
+            .map(|(key, path)| ConfiguredFile { key, path })
             .collect();
-        let (found, error) = match contents(&files) {
+        let (found, error) = match read_files(&files) {
             Ok(contents) => (Some(contents), None),
             Err(error) => (None, Some(error)),
         };
         if found != self.seen {
             (self.seen, self.reported) = (found, false);
-            return Change::None;
+            return ReloadResult::None;
         }
         let read = match (found, error) {
-            (Some(contents), _) if contents == self.in_use => return Change::None,
+            (Some(contents), _) if contents == self.in_use => return ReloadResult::None,
             (Some(contents), _) => T::read(&files, &contents).and_then(|newer| {
-                check(&newer, &contents).map_err(|why| CertificateError::untrusted(&files, why))?;
+                check(&newer, &contents).map_err(|reason| CertificateError::untrusted(&files, reason))?;
                 Ok((newer, contents))
             }),
             (None, Some(error)) => Err(error),
-            (None, None) => return Change::None,
+            (None, None) => return ReloadResult::None,
         };
         match read {
             Ok((newer, contents)) => {
                 self.current.replace(newer);
                 self.in_use = contents;
                 let names: Vec<&str> = files.iter().map(|file| file.key).collect();
-                Change::Applied(names.join(", "))
+                ReloadResult::Applied(names.join(", "))
             }
-            Err(_) if self.reported => Change::None,
+            Err(_) if self.reported => ReloadResult::None,
             Err(error) => {
                 self.reported = true;
-                Change::Refused(error)
+                ReloadResult::Rejected(error)
             }
         }
     }
 }
 
-fn contents(files: &[NamedFile<'_>]) -> Result<Vec<Vec<u8>>, CertificateError> {
-    let read = |file: &NamedFile<'_>| {
+fn read_files(files: &[ConfiguredFile<'_>]) -> Result<Vec<Vec<u8>>, CertificateError> {
+    let read = |file: &ConfiguredFile<'_>| {
         std::fs::read(file.path).map_err(|source| CertificateError::Read {
             key: file.key,
             path: file.path.to_owned(),
@@ -124,16 +127,16 @@ mod tests {
     use super::*;
 
     /// A file that must not be empty.
-    struct Text(Vec<u8>);
+    struct NonEmptyFile(Vec<u8>);
 
-    impl Side for Text {
-        fn read(files: &[NamedFile<'_>], contents: &[Vec<u8>]) -> Result<Self, CertificateError> {
+    impl ReloadableTls for NonEmptyFile {
+        fn read(files: &[ConfiguredFile<'_>], contents: &[Vec<u8>]) -> Result<Self, CertificateError> {
             match contents[0].is_empty() {
                 false => Ok(Self(contents[0].clone())),
                 true => Err(CertificateError::Pair {
                     key: files[0].key,
                     path: files[0].path.to_owned(),
-                    why: String::new(),
+                    reason: String::new(),
                 }),
             }
         }
@@ -142,63 +145,69 @@ mod tests {
             *self = newer;
         }
 
-        fn ends(&self) -> &[End] {
+        fn expirations(&self) -> &[CertificateExpiration] {
             &[]
         }
     }
 
-    fn watched(path: &Path) -> Watched<Text> {
-        Watched::start(&[NamedFile { key: "k", path }]).unwrap()
+    fn watch_file(path: &Path) -> WatchedFiles<NonEmptyFile> {
+        WatchedFiles::start(&[ConfiguredFile { key: "k", path }]).unwrap()
     }
 
     /// Checks the files twice, because a change applies only after two checks have found the same contents.
-    fn look(watched: &mut Watched<Text>) -> (Change, String) {
-        assert!(matches!(watched.look(|_, _| Ok(())), Change::None));
-        let change = watched.look(|_, _| Ok(()));
+    fn reload_twice(watched: &mut WatchedFiles<NonEmptyFile>) -> (ReloadResult, String) {
+        assert!(matches!(
+            watched.reload_if_changed(|_, _| Ok(())),
+            ReloadResult::None
+        ));
+        let change = watched.reload_if_changed(|_, _| Ok(()));
         let text = String::from_utf8(watched.current().0.clone()).unwrap();
         (change, text)
     }
 
     #[test]
-    fn a_new_file_is_used_and_a_broken_one_is_told_once_and_not_used() {
+    fn reloads_valid_file_reports_broken_once() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("certificate");
         std::fs::write(&path, "a").unwrap();
-        let mut watched = watched(&path);
-        assert!(matches!(look(&mut watched), (Change::None, text) if text == "a"));
+        let mut watched = watch_file(&path);
+        assert!(matches!(reload_twice(&mut watched), (ReloadResult::None, text) if text == "a"));
 
         std::fs::write(dir.path().join("new"), "b").unwrap();
         std::fs::rename(dir.path().join("new"), &path).unwrap();
-        assert!(matches!(look(&mut watched), (Change::Applied(_), text) if text == "b"));
+        assert!(matches!(reload_twice(&mut watched), (ReloadResult::Applied(_), text) if text == "b"));
 
         std::fs::write(&path, "").unwrap();
-        assert!(matches!(look(&mut watched), (Change::Refused(_), text) if text == "b"));
-        assert!(matches!(look(&mut watched), (Change::None, text) if text == "b"));
+        assert!(matches!(reload_twice(&mut watched), (ReloadResult::Rejected(_), text) if text == "b"));
+        assert!(matches!(reload_twice(&mut watched), (ReloadResult::None, text) if text == "b"));
 
         std::fs::remove_file(&path).unwrap();
-        assert!(matches!(look(&mut watched), (Change::Refused(_), text) if text == "b"));
-        assert!(matches!(look(&mut watched), (Change::None, _)));
+        assert!(matches!(reload_twice(&mut watched), (ReloadResult::Rejected(_), text) if text == "b"));
+        assert!(matches!(reload_twice(&mut watched), (ReloadResult::None, _)));
 
         std::fs::write(&path, "c").unwrap();
-        assert!(matches!(look(&mut watched), (Change::Applied(_), text) if text == "c"));
+        assert!(matches!(reload_twice(&mut watched), (ReloadResult::Applied(_), text) if text == "c"));
     }
 
     #[test]
-    fn a_rejected_certificate_is_used_once_it_passes_the_check() {
+    fn applies_rejected_certificate_once_valid() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("certificate");
         std::fs::write(&path, "a").unwrap();
-        let mut watched = watched(&path);
+        let mut watched = watch_file(&path);
         std::fs::write(&path, "b").unwrap();
 
-        let changes = [(); 3].map(|()| watched.look(|_, _| Err("not valid yet".to_owned())));
+        let changes = [(); 3].map(|()| watched.reload_if_changed(|_, _| Err("not valid yet".to_owned())));
 
         assert!(matches!(
             changes,
-            [Change::None, Change::Refused(_), Change::None]
+            [ReloadResult::None, ReloadResult::Rejected(_), ReloadResult::None]
         ));
-        assert_eq!(watched.unused_certificate().unwrap(), b"b");
-        assert!(matches!(watched.look(|_, _| Ok(())), Change::Applied(_)));
-        assert_eq!(watched.unused_certificate(), None);
+        assert_eq!(watched.pending_certificate().unwrap(), b"b");
+        assert!(matches!(
+            watched.reload_if_changed(|_, _| Ok(())),
+            ReloadResult::Applied(_)
+        ));
+        assert_eq!(watched.pending_certificate(), None);
     }
 }

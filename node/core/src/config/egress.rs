@@ -37,60 +37,60 @@ pub enum EgressError {
     },
     /// The proxy's credentials are malformed. The error does not show the file's contents.
     #[error("egress.proxy_credentials_file {path} must contain {CREDENTIALS_FORM}")]
-    Form {
+    Malformed {
         /// The file's path.
         path: PathBuf,
     },
     /// The certificates cannot be used.
-    #[error("egress.ca_file {path} must contain certificates in PEM format: {why}")]
+    #[error("egress.ca_file {path} must contain certificates in PEM format: {reason}")]
     Certificates {
         /// The file's path.
         path: PathBuf,
         /// The cause.
-        why: String,
+        reason: String,
     },
 }
 
 impl EgressConfig {
     /// Returns the additional trusted certificates, in DER.
-    pub fn roots(&self) -> Result<Vec<Vec<u8>>, EgressError> {
+    pub fn load_root_certificates(&self) -> Result<Vec<Vec<u8>>, EgressError> {
         let Some(path) = &self.ca_file else {
             return Ok(Vec::new());
         };
-        let refused = |why: String| EgressError::Certificates {
+        let rejected = |reason: String| EgressError::Certificates {
             path: path.clone(),
-            why,
+            reason,
         };
-        let bytes = std::fs::read(path).map_err(|error| refused(error.to_string()))?;
+        let bytes = std::fs::read(path).map_err(|error| rejected(error.to_string()))?;
         // If the file cannot be decoded as text, parse its raw bytes. The comments between its certificates may be in
         // any encoding.
         let pem = decode(bytes.clone()).map_or(bytes, String::into_bytes);
         let roots = CertificateDer::pem_slice_iter(&pem)
-            .map(|one| one.map(|one| one.to_vec()))
+            .map(|certificate| certificate.map(|certificate| certificate.to_vec()))
             .collect::<Result<Vec<_>, _>>()
-            .map_err(|error| refused(error.to_string()))?;
+            .map_err(|error| rejected(error.to_string()))?;
         if roots.is_empty() {
-            return Err(refused("no certificate found".to_owned()));
+            return Err(rejected("no certificate found".to_owned()));
         }
         // Checks each certificate now; otherwise an invalid one would fail only when it is used.
         let mut store = RootCertStore::empty();
         for (at, root) in roots.iter().enumerate() {
             let added = store.add(CertificateDer::from(root.clone()));
-            added.map_err(|error| refused(format!("certificate {}: {error}", at + 1)))?;
+            added.map_err(|error| rejected(format!("certificate {}: {error}", at + 1)))?;
         }
         Ok(roots)
     }
 
     /// Returns the proxy with its credentials.
-    pub fn open(&self) -> Result<Option<EgressProxy>, EgressError> {
+    pub fn load_proxy(&self) -> Result<Option<EgressProxy>, EgressError> {
         let (Some(proxy), Some(path)) = (&self.proxy, &self.proxy_credentials_file) else {
             return Ok(self.proxy.clone());
         };
         let path = path.clone();
         match text_file::read(&path) {
             Ok(text) => {
-                let with = proxy.clone().with_credentials(&text);
-                with.map(Some).ok_or(EgressError::Form { path })
+                let with_credentials = proxy.clone().with_credentials(&text);
+                with_credentials.map(Some).ok_or(EgressError::Malformed { path })
             }
             Err(source) => Err(EgressError::Read { path, source }),
         }
@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn credentials_come_from_their_file_and_a_wrong_one_is_named_and_not_repeated() {
+    fn loads_proxy_credentials_without_leaking() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("proxy");
         let egress = EgressConfig {
@@ -114,16 +114,16 @@ mod tests {
             ca_file: None,
         };
 
-        let missing = egress.open().unwrap_err().to_string();
+        let missing = egress.load_proxy().unwrap_err().to_string();
         std::fs::write(&path, "hunter2\n").unwrap();
-        let wrong = egress.open().unwrap_err().to_string();
+        let error = egress.load_proxy().unwrap_err().to_string();
         std::fs::write(&path, "node:hunter2\n").unwrap();
-        let good = egress.open().unwrap();
+        let good = egress.load_proxy().unwrap();
 
         assert!(missing.contains(&path.display().to_string()), "{missing}");
         assert!(
-            wrong.contains("user:password") && !wrong.contains("hunter2"),
-            "{wrong}"
+            error.contains("user:password") && !error.contains("hunter2"),
+            "{error}"
         );
         assert_eq!(
             good,
@@ -131,14 +131,14 @@ mod tests {
         );
         assert_ne!(good, egress.proxy);
         std::fs::write(&path, "\u{feff}node:hunter2\r\n").unwrap();
-        assert_eq!(egress.open().unwrap(), good);
+        assert_eq!(egress.load_proxy().unwrap(), good);
     }
 
     const CERTIFICATE: &[u8] =
         include_bytes!("../../../../adapters/tests/conformance/data/hooks.example.crt.der");
 
     #[test]
-    fn certificates_come_from_their_file_and_one_without_any_is_named() {
+    fn loads_ca_file_and_reports_invalid_one() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("ca.pem");
         let egress = EgressConfig {
@@ -146,28 +146,28 @@ mod tests {
             proxy_credentials_file: None,
             ca_file: Some(path.clone()),
         };
-        let said = |egress: &EgressConfig| egress.roots().unwrap_err().to_string();
+        let error_message = |egress: &EgressConfig| egress.load_root_certificates().unwrap_err().to_string();
 
-        let missing = said(&egress);
+        let missing = error_message(&egress);
         std::fs::write(&path, "no certificate\n").unwrap();
-        let none = said(&egress);
+        let none = error_message(&egress);
         let pem = |bytes: &[u8]| {
             let text = STANDARD.encode(bytes);
             format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n")
         };
         std::fs::write(&path, format!("{}{}", pem(CERTIFICATE), pem(b"no certificate"))).unwrap();
-        let broken = said(&egress);
+        let broken = error_message(&egress);
         std::fs::write(&path, pem(CERTIFICATE).repeat(2)).unwrap();
 
-        for wrong in [missing, none, broken] {
-            assert!(wrong.contains(&path.display().to_string()), "{wrong}");
+        for error in [missing, none, broken] {
+            assert!(error.contains(&path.display().to_string()), "{error}");
         }
-        assert_eq!(egress.roots().unwrap(), [CERTIFICATE; 2]);
-        let marked = format!("\u{feff}{}", pem(CERTIFICATE).replace('\n', "\r\n"));
-        let remarked = [b"# Autorit\xe9\n", pem(CERTIFICATE).as_bytes()].concat();
-        for saved in [marked.as_bytes(), &remarked] {
+        assert_eq!(egress.load_root_certificates().unwrap(), [CERTIFICATE; 2]);
+        let with_bom = format!("\u{feff}{}", pem(CERTIFICATE).replace('\n', "\r\n"));
+        let with_comment = [b"# Autorit\xe9\n", pem(CERTIFICATE).as_bytes()].concat();
+        for saved in [with_bom.as_bytes(), &with_comment] {
             std::fs::write(&path, saved).unwrap();
-            assert_eq!(egress.roots().unwrap(), [CERTIFICATE]);
+            assert_eq!(egress.load_root_certificates().unwrap(), [CERTIFICATE]);
         }
     }
 }

@@ -9,12 +9,12 @@ use std::path::PathBuf;
 use pushrail_model::shell_syntax;
 
 use crate::config::mask;
-use crate::config::problem::{ConfigError, Problem};
-use crate::config::units::Rule;
+use crate::config::parsers::ValueRule;
+use crate::config::problem::{ConfigError, ConfigProblem};
 
 /// The source of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum ValueSource {
     /// The default.
     Default,
     /// The value comes from the configuration file at this path and line.
@@ -27,7 +27,7 @@ pub enum Source {
     Program,
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for ValueSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Default => f.write_str("the default"),
@@ -41,7 +41,7 @@ impl fmt::Display for Source {
 
 /// A known configuration key and its default value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Known {
+pub struct KnownKey {
     /// The key's dotted path, such as `log.level`.
     pub key: &'static str,
     /// The default value, or `None` if the key is required.
@@ -50,45 +50,45 @@ pub struct Known {
 
 /// The effective value of a key; secrets are masked.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Effective {
+pub struct EffectiveValue {
     /// The key's dotted path, such as `log.level`.
     pub key: &'static str,
     /// The value, as a string.
     pub value: String,
     /// Where the value came from.
-    pub source: Source,
+    pub source: ValueSource,
 }
 
 /// The configuration keys that were supplied, the keys that the node knows, and the errors found so far.
 #[derive(Debug, Default)]
-pub struct Keys {
-    given: BTreeMap<String, (String, Source)>,
-    known: Vec<Known>,
-    problems: Vec<Problem>,
+pub struct ConfigKeys {
+    supplied: BTreeMap<String, (String, ValueSource)>,
+    known: Vec<KnownKey>,
+    problems: Vec<ConfigProblem>,
 }
 
-impl Keys {
+impl ConfigKeys {
     /// Sets a key, replacing an earlier value.
-    pub fn give(&mut self, key: &str, value: &str, source: Source) {
-        self.given.insert(key.to_owned(), (value.to_owned(), source));
+    pub fn set(&mut self, key: &str, value: &str, source: ValueSource) {
+        self.supplied.insert(key.to_owned(), (value.to_owned(), source));
     }
 
     /// Returns the value that a key was given, if any.
     pub(super) fn value(&self, key: &str) -> Option<&str> {
-        self.given.get(key).map(|(value, _)| value.as_str())
+        self.supplied.get(key).map(|(value, _)| value.as_str())
     }
 
     /// Whether a key's value comes from the configuration file.
     pub(super) fn is_from_file(&self, key: &str) -> bool {
-        matches!(self.given.get(key), Some((_, Source::File(..))))
+        matches!(self.supplied.get(key), Some((_, ValueSource::File(..))))
     }
 
     /// Reads a key with a default.
-    pub fn take<T>(&mut self, key: &'static str, default: &'static str, rule: Rule<T>) -> T
+    pub fn read_or_default<T>(&mut self, key: &'static str, default: &'static str, rule: ValueRule<T>) -> T
     where
         T: Default,
     {
-        self.known.push(Known {
+        self.known.push(KnownKey {
             key,
             default: Some(default),
         });
@@ -96,13 +96,13 @@ impl Keys {
     }
 
     /// Reads a required key.
-    pub fn required<T>(&mut self, key: &'static str, rule: Rule<T>) -> T
+    pub fn read_required<T>(&mut self, key: &'static str, rule: ValueRule<T>) -> T
     where
         T: Default,
     {
-        self.known.push(Known { key, default: None });
-        if !self.given.contains_key(key) {
-            self.problems.push(Problem::Missing {
+        self.known.push(KnownKey { key, default: None });
+        if !self.supplied.contains_key(key) {
+            self.problems.push(ConfigProblem::Missing {
                 key,
                 allowed: rule.allowed,
             });
@@ -111,53 +111,53 @@ impl Keys {
         self.parse(key, "", rule)
     }
 
-    fn parse<T: Default>(&mut self, key: &str, default: &str, rule: Rule<T>) -> T {
-        let text = self.given.get(key).map_or(default, |(text, _)| text.as_str());
+    fn parse<T: Default>(&mut self, key: &str, default: &str, rule: ValueRule<T>) -> T {
+        let text = self.supplied.get(key).map_or(default, |(text, _)| text.as_str());
         match (rule.parse)(text) {
             Some(value) => value,
             None => {
-                self.refuse(key, &rule.allowed);
+                self.reject(key, &rule.allowed);
                 T::default()
             }
         }
     }
 
     /// Adds an error for a key's value.
-    pub fn refuse(&mut self, key: &str, allowed: &str) {
-        if self.refused(key) {
+    pub fn reject(&mut self, key: &str, allowed: &str) {
+        if self.has_error(key) {
             return;
         }
-        let (value, source) = self.present(key);
+        let (value, source) = self.value_and_source(key);
         let allowed = match shell_syntax::find_problem(&value) {
             Some(reason) => format!("{allowed}; {reason}"),
             None => allowed.to_owned(),
         };
-        self.problems.push(Problem::Value {
+        self.problems.push(ConfigProblem::Value {
             key: key.to_owned(),
-            value: visible(&mask::refused(key, &value)),
+            value: escape_control_chars(&mask::redact_rejected_value(key, &value)),
             source,
             allowed,
         });
     }
 
     /// Whether a key has an error.
-    pub fn refused(&self, key: &str) -> bool {
+    pub fn has_error(&self, key: &str) -> bool {
         self.problems.iter().any(|problem| problem.key() == Some(key))
     }
 
     /// Adds an error.
-    pub(crate) fn add_problem(&mut self, problem: Problem) {
+    pub(crate) fn add_problem(&mut self, problem: ConfigProblem) {
         self.problems.push(problem);
     }
 
     /// Adds an error for every unknown key.
-    pub fn refuse_unknown(&mut self) {
+    pub fn reject_unknown(&mut self) {
         let names: Vec<&'static str> = self.known.iter().map(|known| known.key).collect();
-        for (key, (_, source)) in &self.given {
+        for (key, (_, source)) in &self.supplied {
             if !names.contains(&key.as_str()) {
                 // For an unknown key, report only that it is unknown. Its other errors would not help the user.
                 self.problems.retain(|problem| problem.key() != Some(key));
-                self.problems.push(Problem::Unknown {
+                self.problems.push(ConfigProblem::Unknown {
                     key: match mask::is_key(key) {
                         true => key.clone(),
                         false => mask::MASK.to_owned(),
@@ -170,7 +170,7 @@ impl Keys {
     }
 
     /// Returns the collected errors, if there are any.
-    pub fn done(&mut self) -> Result<(), ConfigError> {
+    pub fn finish(&mut self) -> Result<(), ConfigError> {
         if self.problems.is_empty() {
             return Ok(());
         }
@@ -180,40 +180,40 @@ impl Keys {
     }
 
     /// All known keys.
-    pub fn known(&self) -> &[Known] {
+    pub fn known_keys(&self) -> &[KnownKey] {
         &self.known
     }
 
     /// The effective values of all known keys.
-    pub fn effective(&self) -> Vec<Effective> {
-        let stands = |known: &Known| {
-            let (value, source) = self.present(known.key);
-            Effective {
+    pub fn effective_values(&self) -> Vec<EffectiveValue> {
+        let resolve = |known: &KnownKey| {
+            let (value, source) = self.value_and_source(known.key);
+            EffectiveValue {
                 key: known.key,
-                value: mask::redacted(known.key, &value),
+                value: mask::redact(known.key, &value),
                 source,
             }
         };
-        self.known.iter().map(stands).collect()
+        self.known.iter().map(resolve).collect()
     }
 
-    fn present(&self, key: &str) -> (String, Source) {
+    fn value_and_source(&self, key: &str) -> (String, ValueSource) {
         let default = || {
             let known = self.known.iter().find(|known| known.key == key);
             known.and_then(|known| known.default).unwrap_or_default()
         };
-        self.given
+        self.supplied
             .get(key)
             .cloned()
-            .unwrap_or_else(|| (default().to_owned(), Source::Default))
+            .unwrap_or_else(|| (default().to_owned(), ValueSource::Default))
     }
 }
 
 /// Escapes control characters, such as a stray line end.
-fn visible(text: &str) -> String {
-    let spelt = |letter: char| match letter.is_control() {
-        true => letter.escape_default().to_string(),
-        false => letter.to_string(),
+fn escape_control_chars(text: &str) -> String {
+    let escape = |character: char| match character.is_control() {
+        true => character.escape_default().to_string(),
+        false => character.to_string(),
     };
-    text.chars().map(spelt).collect()
+    text.chars().map(escape).collect()
 }

@@ -8,15 +8,15 @@ use pushrail_model::shell_syntax;
 
 use crate::config::Config;
 use crate::config::file;
-use crate::config::keys::{Effective, Keys, Source};
+use crate::config::keys::{ConfigKeys, EffectiveValue, ValueSource};
 use crate::config::mask;
-use crate::config::problem::{ConfigError, Problem};
+use crate::config::problem::{ConfigError, ConfigProblem};
 use crate::config::single_node;
 use crate::text_file;
 
 /// The flags of a node.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub struct Flags {
+pub struct NodeFlags {
     /// Path of the TOML configuration file. deploy/config/node.toml lists every key
     #[arg(long, value_name = "PATH", env = "PUSHRAIL_CONFIG")]
     pub config: Option<PathBuf>,
@@ -66,7 +66,7 @@ const OTHER_VARIABLES: [&str; 12] = [
 
 /// Loads the configuration from the flags, the `PUSHRAIL_…` environment variables and the file.
 pub fn load(
-    flags: &Flags,
+    flags: &NodeFlags,
     environment: impl Iterator<Item = (impl Into<OsString>, impl Into<OsString>)>,
 ) -> Result<Config, ConfigError> {
     load_with_sources(flags, environment).map(|(config, _)| config)
@@ -74,56 +74,56 @@ pub fn load(
 
 /// Like [`load`], but also returns the effective value and source of every key.
 pub fn load_with_sources(
-    flags: &Flags,
+    flags: &NodeFlags,
     environment: impl Iterator<Item = (impl Into<OsString>, impl Into<OsString>)>,
-) -> Result<(Config, Vec<Effective>), ConfigError> {
-    let mut keys = Keys::default();
+) -> Result<(Config, Vec<EffectiveValue>), ConfigError> {
+    let mut keys = ConfigKeys::default();
     // Order: each later source overwrites the earlier ones.
     if let Some(path) = &flags.config {
-        give_file(&mut keys, path);
+        apply_file(&mut keys, path);
     }
-    give_environment(&mut keys, environment);
-    give_flags(&mut keys, flags);
-    single_node::give_defaults(&mut keys);
+    apply_environment(&mut keys, environment);
+    apply_flags(&mut keys, flags);
+    single_node::apply_defaults(&mut keys);
     let config = Config::read(&mut keys)?;
-    let values = keys.effective();
+    let values = keys.effective_values();
     Ok((config, values))
 }
 
-fn give_file(keys: &mut Keys, path: &Path) {
+fn apply_file(keys: &mut ConfigKeys, path: &Path) {
     let text = match text_file::read(path) {
         Ok(text) => text,
         Err(error) => {
-            let why = match shell_syntax::find_problem(&path.to_string_lossy()) {
+            let reason = match shell_syntax::find_problem(&path.to_string_lossy()) {
                 Some(reason) => format!("{error}; {reason}"),
                 None => error.to_string(),
             };
-            keys.add_problem(Problem::Unreadable {
+            keys.add_problem(ConfigProblem::Unreadable {
                 path: path.to_owned(),
-                why,
+                reason,
             });
             return;
         }
     };
-    let (entries, faults) = file::read(&text);
+    let (entries, faults) = file::parse(&text);
     for fault in faults {
-        keys.add_problem(Problem::Syntax {
+        keys.add_problem(ConfigProblem::Syntax {
             path: path.to_owned(),
             line: fault.line,
-            why: fault.why,
+            reason: fault.message,
         });
     }
     for entry in entries {
-        keys.give(
+        keys.set(
             &entry.key,
             &entry.value,
-            Source::File(path.to_owned(), entry.line),
+            ValueSource::File(path.to_owned(), entry.line),
         );
     }
 }
 
-fn give_environment(
-    keys: &mut Keys,
+fn apply_environment(
+    keys: &mut ConfigKeys,
     environment: impl Iterator<Item = (impl Into<OsString>, impl Into<OsString>)>,
 ) {
     for (name, value) in environment {
@@ -138,13 +138,13 @@ fn give_environment(
             continue;
         };
         let value = value.into();
-        if is_service_link(path, &value) {
+        if is_kubernetes_service_link(path, &value) {
             continue;
         }
         let key = path.to_ascii_lowercase().replace("__", ".");
         match value.into_string() {
-            Ok(value) => keys.give(&key, &value, Source::Environment(name)),
-            Err(_) => keys.add_problem(Problem::NotText { name }),
+            Ok(value) => keys.set(&key, &value, ValueSource::Environment(name)),
+            Err(_) => keys.add_problem(ConfigProblem::NotUtf8 { name }),
         }
     }
 }
@@ -152,53 +152,57 @@ fn give_environment(
 /// Whether Kubernetes set this environment variable. Kubernetes gives every container variables that describe the
 /// services in its namespace. A service called `pushrail` leads to names like `PUSHRAIL_SERVICE_HOST`, `PUSHRAIL_PORT`
 /// and `PUSHRAIL_PORT_7400_TCP`.
-fn is_service_link(path: &str, value: &OsStr) -> bool {
+fn is_kubernetes_service_link(path: &str, value: &OsStr) -> bool {
     let url = || value.to_str().is_some_and(|value| value.contains("://"));
-    let of_port = |rest: &str| match rest.strip_prefix('_') {
+    let is_port_suffix = |rest: &str| match rest.strip_prefix('_') {
         Some(number) => number.starts_with(|first: char| first.is_ascii_digit()),
         None => rest.is_empty() && url(),
     };
     let name = format!("_{path}");
     name.ends_with("_SERVICE_HOST")
         || name.contains("_SERVICE_PORT")
-        || name.split("_PORT").skip(1).any(of_port)
+        || name.split("_PORT").skip(1).any(is_port_suffix)
 }
 
-fn give_flags(keys: &mut Keys, flags: &Flags) {
-    for (at, given) in flags.set.iter().enumerate() {
-        let pair = given
+fn apply_flags(keys: &mut ConfigKeys, flags: &NodeFlags) {
+    for (at, assignment) in flags.set.iter().enumerate() {
+        let pair = assignment
             .split_once('=')
             .map(|(key, value)| (key.trim(), value.trim()));
         match pair.filter(|(key, _)| mask::is_key(key)) {
             Some((key, value)) => {
                 if mask::is_secret(key) {
-                    keys.add_problem(Problem::Exposed { key: key.to_owned() });
+                    keys.add_problem(ConfigProblem::ExposedSecret { key: key.to_owned() });
                 }
-                keys.give(key, value, Source::Flag("--set".to_owned()));
+                keys.set(key, value, ValueSource::Flag("--set".to_owned()));
             }
-            None => keys.add_problem(Problem::Set { place: at + 1 }),
+            None => keys.add_problem(ConfigProblem::MalformedSet { position: at + 1 }),
         }
     }
-    let named = [
+    let named_flags = [
         ("node_id", "--node-id", &flags.node_id),
         ("data_dir", "--data-dir", &flags.data_dir),
         ("listen", "--listen", &flags.listen),
         ("peer_listen", "--peer-listen", &flags.peer_listen),
         ("http_listen", "--http-listen", &flags.http_listen),
     ];
-    for (key, flag, value) in named {
+    for (key, flag, value) in named_flags {
         if let Some(value) = value {
-            keys.give(key, value, Source::Flag(flag.to_owned()));
+            keys.set(key, value, ValueSource::Flag(flag.to_owned()));
         }
     }
     if flags.single_node {
-        keys.give("single_node", "true", Source::Flag("--single-node".to_owned()));
+        keys.set(
+            "single_node",
+            "true",
+            ValueSource::Flag("--single-node".to_owned()),
+        );
     }
     if flags.insecure_listen {
-        keys.give(
+        keys.set(
             "insecure_listen",
             "true",
-            Source::Flag("--insecure-listen".to_owned()),
+            ValueSource::Flag("--insecure-listen".to_owned()),
         );
     }
 }

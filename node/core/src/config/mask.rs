@@ -5,27 +5,27 @@
 pub const MASK: &str = "***";
 /// A configuration key or section holds a secret if its name ends in one of these words, in the singular or the plural.
 /// A `…_file` key is the exception, because it holds only a path.
-const SECRETS: [&str; 5] = ["secret", "token", "password", "credential", "key"];
+const SECRET_SUFFIXES: [&str; 5] = ["secret", "token", "password", "credential", "key"];
 /// A sequence of letters and digits of at least this length is treated as a random secret. That many characters encode
 /// 18 bytes in base64, or 12 bytes in hex.
-const DRAWN_MIN: usize = 24;
+const RANDOM_LENGTH_MIN: usize = 24;
 
 /// Returns a configuration value with its secrets masked.
-pub(super) fn redacted(key: &str, value: &str) -> String {
+pub(super) fn redact(key: &str, value: &str) -> String {
     match !value.is_empty() && is_secret(key) {
         true => MASK.to_owned(),
-        false => without_password(value),
+        false => strip_url_credentials(value),
     }
 }
 
 /// Formats a rejected configuration value for an error message. The value is masked if it may be a secret that was
 /// entered in the wrong place.
-pub(super) fn refused(key: &str, value: &str) -> String {
-    let misplaced = names_file(key) && !value.is_empty() && !is_path(value);
+pub(super) fn redact_rejected_value(key: &str, value: &str) -> String {
+    let misplaced = is_file_key(key) && !value.is_empty() && !is_path(value);
     let password = last_word(key) == "proxy" && ends_in_password(value);
     match misplaced || password || looks_random(value) {
         true => MASK.to_owned(),
-        false => redacted(key, value),
+        false => redact(key, value),
     }
 }
 
@@ -40,9 +40,9 @@ pub(super) fn is_key(text: &str) -> bool {
 pub(super) fn is_secret(key: &str) -> bool {
     let secret = |name: &str| {
         let word = last_word(name);
-        SECRETS.contains(&word.strip_suffix('s').unwrap_or(word))
+        SECRET_SUFFIXES.contains(&word.strip_suffix('s').unwrap_or(word))
     };
-    !names_file(key) && key.split('.').any(secret)
+    !is_file_key(key) && key.split('.').any(secret)
 }
 
 /// Whether a string is clearly a file's path, rather than file contents that were given by mistake.
@@ -58,7 +58,7 @@ fn ends_in_password(value: &str) -> bool {
     last.is_some_and(|last| !last.starts_with("//") && !last.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
-fn names_file(key: &str) -> bool {
+fn is_file_key(key: &str) -> bool {
     last_word(key) == "file"
 }
 
@@ -69,7 +69,7 @@ fn last_word(name: &str) -> &str {
 /// Whether part of a string looks random, as keys and tokens do.
 fn looks_random(value: &str) -> bool {
     let parts = value.split(|c: char| !c.is_ascii_alphanumeric() && !"+/=".contains(c));
-    let mut long = parts.filter(|part| part.len() >= DRAWN_MIN);
+    let mut long = parts.filter(|part| part.len() >= RANDOM_LENGTH_MIN);
     !is_path(value)
         && long.any(|part| {
             part.contains(|c: char| c.is_ascii_digit()) && part.contains(|c: char| c.is_ascii_alphabetic())
@@ -77,7 +77,7 @@ fn looks_random(value: &str) -> bool {
 }
 
 /// Removes user name and password from a URL, even without a scheme.
-fn without_password(value: &str) -> String {
+fn strip_url_credentials(value: &str) -> String {
     let Some((before, rest)) = value.rsplit_once('@') else {
         return value.to_owned();
     };
@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_secret_is_masked_by_the_name_of_its_key() {
+    fn masks_secret_by_key_name() {
         for (key, masked) in [
             ("auth.admin_token", true),
             ("password", true),
@@ -106,13 +106,13 @@ mod tests {
             ("delivery.concurrency", false),
             ("monkey", false),
         ] {
-            assert_eq!(redacted(key, "/hidden") == MASK, masked, "{key}");
+            assert_eq!(redact(key, "/hidden") == MASK, masked, "{key}");
         }
-        assert_eq!(redacted("password", ""), "", "there is nothing to hide");
+        assert_eq!(redact("password", ""), "", "there is nothing to hide");
     }
 
     #[test]
-    fn a_refused_value_is_masked_where_it_may_be_a_secret_in_the_wrong_place() {
+    fn masks_misplaced_secret_in_rejected_value() {
         for (key, value, masked) in [
             ("credentials.keys_file", "k1:AQEBAQEBAQEBAQEBAQEBAQE=", true),
             ("egress.proxy_credentials_file", "node:hunter2", true),
@@ -144,19 +144,23 @@ mod tests {
                 false,
             ),
         ] {
-            assert_eq!(refused(key, value) == MASK, masked, "{key} = {value}");
+            assert_eq!(
+                redact_rejected_value(key, value) == MASK,
+                masked,
+                "{key} = {value}"
+            );
         }
     }
 
     #[test]
-    fn a_password_in_an_address_is_not_shown_whether_or_not_it_has_a_scheme() {
-        for (value, seen) in [
+    fn masks_url_password_with_or_without_scheme() {
+        for (value, expected) in [
             ("http://node:hunter2@proxy:3128", "http://…@proxy:3128"),
             ("node:hunter2@proxy:3128", "…@proxy:3128"),
             ("http://proxy:3128", "http://proxy:3128"),
             ("/var/lib/pushrail@1", "/var/lib/pushrail@1"),
         ] {
-            assert_eq!(redacted("egress.proxy", value), seen);
+            assert_eq!(redact("egress.proxy", value), expected);
         }
     }
 }

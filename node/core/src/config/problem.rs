@@ -3,26 +3,26 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use crate::config::keys::Source;
+use crate::config::keys::ValueSource;
 
 /// The configuration is invalid; lists all errors.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "invalid configuration:{}\n  try: fix the errors, then run `pushrail config check` with the same flags",
-    lines(.problems)
+    format_problems(.problems)
 )]
 pub struct ConfigError {
     /// The errors.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<ConfigProblem>,
 }
 
-fn lines(problems: &[Problem]) -> String {
+fn format_problems(problems: &[ConfigProblem]) -> String {
     problems.iter().map(|problem| format!("\n  {problem}")).collect()
 }
 
 /// One configuration error.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Problem {
+pub enum ConfigProblem {
     /// A value that is not allowed.
     Value {
         /// The key's dotted path.
@@ -30,7 +30,7 @@ pub enum Problem {
         /// The rejected value.
         value: String,
         /// Where the value came from.
-        source: Source,
+        source: ValueSource,
         /// A description of the allowed values.
         allowed: String,
     },
@@ -46,7 +46,7 @@ pub enum Problem {
         /// The key's dotted path.
         key: String,
         /// Where the key was set.
-        source: Source,
+        source: ValueSource,
         /// All known keys.
         names: Vec<&'static str>,
     },
@@ -55,7 +55,7 @@ pub enum Problem {
         /// The file's path.
         path: PathBuf,
         /// The cause.
-        why: String,
+        reason: String,
     },
     /// A line that is not TOML.
     Syntax {
@@ -64,38 +64,41 @@ pub enum Problem {
         /// The line number, starting at 1.
         line: usize,
         /// What the parser expected.
-        why: String,
+        reason: String,
     },
     /// A `PUSHRAIL_` variable that is not UTF-8.
-    NotText {
+    NotUtf8 {
         /// The variable's name.
         name: String,
     },
     /// A secret on the command line.
-    Exposed {
+    ExposedSecret {
         /// The key's dotted path.
         key: String,
     },
     /// A `--set` argument that is not of the form `KEY=VALUE`.
-    Set {
+    MalformedSet {
         /// The position among the `--set` arguments, starting at 1. The argument itself may be a secret, so it is not
         /// shown.
-        place: usize,
+        position: usize,
     },
 }
 
-impl Problem {
+impl ConfigProblem {
     /// Returns the configuration key that this error is about, if there is one.
     pub(crate) fn key(&self) -> Option<&str> {
         match self {
-            Self::Value { key, .. } | Self::Unknown { key, .. } | Self::Exposed { key } => Some(key),
+            Self::Value { key, .. } | Self::Unknown { key, .. } | Self::ExposedSecret { key } => Some(key),
             Self::Missing { key, .. } => Some(key),
-            Self::Unreadable { .. } | Self::Syntax { .. } | Self::NotText { .. } | Self::Set { .. } => None,
+            Self::Unreadable { .. }
+            | Self::Syntax { .. }
+            | Self::NotUtf8 { .. }
+            | Self::MalformedSet { .. } => None,
         }
     }
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for ConfigProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Value {
@@ -109,56 +112,58 @@ impl fmt::Display for Problem {
                 write!(
                     f,
                     "{key} is required: expected {allowed}; set it with --{flag}, {} or the configuration file",
-                    variable(key)
+                    env_variable_name(key)
                 )
             }
             Self::Unknown { key, source, names } => {
                 write!(f, "unknown key {key} ({source}); ")?;
-                match similar(key, names) {
+                match suggest_similar_key(key, names) {
                     Some(name) => write!(f, "did you mean {name}?"),
                     None => write!(f, "valid keys: {}", names.join(", ")),
                 }
             }
-            Self::Unreadable { path, why } => write!(
+            Self::Unreadable { path, reason } => write!(
                 f,
-                "cannot read the configuration file {}: {why}; check --config or PUSHRAIL_CONFIG",
+                "cannot read the configuration file {}: {reason}; check --config or PUSHRAIL_CONFIG",
                 path.display()
             ),
-            Self::Syntax { path, line, why } => write!(f, "{}:{line}: invalid TOML: {why}", path.display()),
-            Self::NotText { name } => write!(f, "{name} is not valid UTF-8"),
-            Self::Exposed { key } => write!(
+            Self::Syntax { path, line, reason } => {
+                write!(f, "{}:{line}: invalid TOML: {reason}", path.display())
+            }
+            Self::NotUtf8 { name } => write!(f, "{name} is not valid UTF-8"),
+            Self::ExposedSecret { key } => write!(
                 f,
                 "{key} is a secret and must not be passed with --set, because other users of this machine can \
                  see the command line; set it with {} or in a file",
-                variable(key)
+                env_variable_name(key)
             ),
-            Self::Set { place } => write!(
+            Self::MalformedSet { position } => write!(
                 f,
-                "--set argument number {place} is invalid: expected KEY=VALUE, such as delivery.concurrency=256"
+                "--set argument number {position} is invalid: expected KEY=VALUE, such as delivery.concurrency=256"
             ),
         }
     }
 }
 
 /// Returns the name of the environment variable that sets a configuration key.
-fn variable(key: &str) -> String {
+fn env_variable_name(key: &str) -> String {
     format!("PUSHRAIL_{}", key.to_uppercase().replace('.', "__"))
 }
 
-/// Suggests a known key that differs from `given` by only a few characters, or that has the same name after the last
+/// Suggests a known key that differs from `input` by only a few characters, or that has the same name after the last
 /// dot.
-fn similar<'a>(given: &str, names: &[&'a str]) -> Option<&'a str> {
+fn suggest_similar_key<'a>(input: &str, names: &[&'a str]) -> Option<&'a str> {
     let last = |key: &str| key.rsplit('.').next().unwrap_or_default().to_owned();
     let close = |name: &&&str| {
-        let distance = strsim::damerau_levenshtein(given, name);
-        distance * 3 <= given.len().max(name.len())
+        let distance = strsim::damerau_levenshtein(input, name);
+        distance * 3 <= input.len().max(name.len())
     };
     let nearest = names
         .iter()
         .filter(close)
-        .min_by_key(|name| strsim::damerau_levenshtein(given, name));
-    let by_end = || names.iter().find(|name| last(name) == last(given));
-    nearest.or_else(by_end).copied()
+        .min_by_key(|name| strsim::damerau_levenshtein(input, name));
+    let by_suffix = || names.iter().find(|name| last(name) == last(input));
+    nearest.or_else(by_suffix).copied()
 }
 
 #[cfg(test)]
@@ -166,15 +171,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unknown_key_is_met_with_the_one_that_was_meant() {
+    fn suggests_similar_key_for_typo() {
         let names = ["delivery.concurrency", "log.level", "listen", "http_listen"];
 
         assert_eq!(
-            similar("delivery.concurency", &names),
+            suggest_similar_key("delivery.concurency", &names),
             Some("delivery.concurrency")
         );
-        assert_eq!(similar("concurrency", &names), Some("delivery.concurrency"));
-        assert_eq!(similar("log.levle", &names), Some("log.level"));
-        assert_eq!(similar("colour", &names), None);
+        assert_eq!(
+            suggest_similar_key("concurrency", &names),
+            Some("delivery.concurrency")
+        );
+        assert_eq!(suggest_similar_key("log.levle", &names), Some("log.level"));
+        assert_eq!(suggest_similar_key("colour", &names), None);
     }
 }

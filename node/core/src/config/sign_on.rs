@@ -7,8 +7,8 @@ use pushrail_console::SIGN_ON_CALLBACK;
 use url::{Host, Url};
 
 use crate::config::Config;
-use crate::config::keys::Keys;
-use crate::config::units::{self, Rule, rule};
+use crate::config::keys::ConfigKeys;
+use crate::config::parsers::{self, ValueRule, new_rule};
 
 /// The maximum number of groups for each role. A session's cookie names those that the person is in, and must stay
 /// below the 4 KiB that browsers store.
@@ -65,30 +65,30 @@ pub enum ClientAuthentication {
 
 impl SignOnConfig {
     /// Reads the configuration keys of the `sign_on` section. Returns `None` if single sign-on is off.
-    pub(super) fn read(keys: &mut Keys) -> Option<Self> {
-        let issuer = keys.take(ISSUER, "", url(""));
-        let client_id = keys.take(CLIENT_ID, "", text(0));
-        let client_secret_file = keys.take(CLIENT_SECRET, "", units::path_or_empty());
-        let redirect_url = keys.take(REDIRECT_URL, "", url(SIGN_ON_CALLBACK));
-        let operator_groups = keys.take(OPERATOR_GROUPS, "", groups());
-        let reader_groups = keys.take("sign_on.reader_groups", "", groups());
-        let groups_claim = keys.take("sign_on.groups_claim", "groups", text(1));
-        let scopes = keys.take("sign_on.scopes", "email", scopes());
-        let client_authentication = keys.take(
+    pub(super) fn read(keys: &mut ConfigKeys) -> Option<Self> {
+        let issuer = keys.read_or_default(ISSUER, "", url_rule(""));
+        let client_id = keys.read_or_default(CLIENT_ID, "", string_rule(0));
+        let client_secret_file = keys.read_or_default(CLIENT_SECRET, "", parsers::path_or_empty());
+        let redirect_url = keys.read_or_default(REDIRECT_URL, "", url_rule(SIGN_ON_CALLBACK));
+        let operator_groups = keys.read_or_default(OPERATOR_GROUPS, "", groups_rule());
+        let reader_groups = keys.read_or_default("sign_on.reader_groups", "", groups_rule());
+        let groups_claim = keys.read_or_default("sign_on.groups_claim", "groups", string_rule(1));
+        let scopes = keys.read_or_default("sign_on.scopes", "email", scopes_rule());
+        let client_authentication = keys.read_or_default(
             "sign_on.client_authentication",
             "auto",
-            units::choice(&[
+            parsers::choice(&[
                 ("auto", ClientAuthentication::Auto),
                 ("basic", ClientAuthentication::Basic),
                 ("post", ClientAuthentication::Post),
             ]),
         );
-        let ca_file = keys.take("sign_on.ca_file", "", units::path_or_empty());
-        let proxy = Rule {
+        let ca_file = keys.read_or_default("sign_on.ca_file", "", parsers::path_or_empty());
+        let proxy = ValueRule {
             allowed: "http://host:port without a user name, password or path, or an empty value".to_owned(),
-            ..units::proxy()
+            ..parsers::proxy_or_empty()
         };
-        let proxy = keys.take("sign_on.proxy", "", proxy);
+        let proxy = keys.read_or_default("sign_on.proxy", "", proxy);
 
         let issuer = issuer?;
         let has_no_groups = operator_groups.is_empty() && reader_groups.is_empty();
@@ -111,7 +111,7 @@ impl SignOnConfig {
             ),
         ] {
             if is_missing {
-                keys.refuse(key, &format!("{expected}, because {ISSUER} is set"));
+                keys.reject(key, &format!("{expected}, because {ISSUER} is set"));
             }
         }
         Some(Self {
@@ -131,18 +131,18 @@ impl SignOnConfig {
 }
 
 /// Checks the keys of other sections on which single sign-on depends.
-pub(super) fn check(config: &Config, keys: &mut Keys) {
+pub(super) fn check(config: &Config, keys: &mut ConfigKeys) {
     if config.sign_on.is_none() {
         return;
     }
     if config.credentials.keys_file.is_none() && config.credentials.keys.expose().is_empty() {
-        keys.refuse(
+        keys.reject(
             "credentials.keys_file",
             "the path of a key ring, because single sign-on (sign_on.issuer) signs its sessions with it",
         );
     }
-    if !config.asks_for_keys() {
-        keys.refuse(
+    if !config.requires_api_keys() {
+        keys.reject(
             "auth.required",
             "on, because single sign-on (sign_on.issuer) protects nothing while the node requires no API keys",
         );
@@ -150,7 +150,7 @@ pub(super) fn check(config: &Config, keys: &mut Keys) {
 }
 
 /// Whether traffic to this URL is encrypted or stays on this machine.
-pub(crate) fn is_protected(url: &Url) -> bool {
+pub(crate) fn is_https_or_loopback(url: &Url) -> bool {
     let is_loopback = match url.host() {
         Some(Host::Domain(name)) => name == "localhost",
         Some(Host::Ipv4(address)) => address.is_loopback(),
@@ -161,7 +161,7 @@ pub(crate) fn is_protected(url: &Url) -> bool {
 }
 
 /// A protected URL, or nothing. If `path` is not empty, the URL must have that path.
-fn url(path: &'static str) -> Rule<Option<Url>> {
+fn url_rule(path: &'static str) -> ValueRule<Option<Url>> {
     let with_path = match path {
         "" => String::new(),
         path => format!(" with the path {path},"),
@@ -170,30 +170,31 @@ fn url(path: &'static str) -> Rule<Option<Url>> {
         "an https:// URL (http:// only for localhost){with_path} of up to {VALUE_BYTES_MAX} bytes and without a user \
          name, query or fragment, or an empty value"
     );
-    rule(allowed, move |text| {
+    new_rule(allowed, move |text| {
         if text.is_empty() {
             return Some(None);
         }
-        let url = is_plain(text).then(|| Url::parse(text).ok())??;
+        let url = is_valid_value(text).then(|| Url::parse(text).ok())??;
         let is_bare = url.username().is_empty()
             && url.password().is_none()
             && url.query().is_none()
             && url.fragment().is_none();
-        (is_bare && is_protected(&url) && (path.is_empty() || url.path() == path)).then_some(Some(url))
+        (is_bare && is_https_or_loopback(&url) && (path.is_empty() || url.path() == path))
+            .then_some(Some(url))
     })
 }
 
-fn text(bytes_min: usize) -> Rule<String> {
-    rule(
+fn string_rule(bytes_min: usize) -> ValueRule<String> {
+    new_rule(
         format!("a string of {bytes_min} to {VALUE_BYTES_MAX} bytes"),
-        move |text| (text.len() >= bytes_min && is_plain(text)).then(|| text.to_owned()),
+        move |text| (text.len() >= bytes_min && is_valid_value(text)).then(|| text.to_owned()),
     )
 }
 
 /// Group names, separated by commas. `\,` is a comma within a name, as LDAP's distinguished names have them.
-fn groups() -> Rule<Vec<String>> {
+fn groups_rule() -> ValueRule<Vec<String>> {
     let allowed = format!("a list of up to {GROUPS_MAX} groups, each of up to {VALUE_BYTES_MAX} bytes");
-    rule(allowed, |text| {
+    new_rule(allowed, |text| {
         let mut groups: Vec<String> = Vec::new();
         for part in text.split(',') {
             match groups.last_mut().filter(|last| last.ends_with('\\')) {
@@ -205,37 +206,37 @@ fn groups() -> Rule<Vec<String>> {
                 None => groups.push(part.trim_start().to_owned()),
             }
         }
-        list(groups.iter().map(|group| group.trim_end()), GROUPS_MAX)
+        collect_valid_items(groups.iter().map(|group| group.trim_end()), GROUPS_MAX)
     })
 }
 
 /// Scopes, separated by commas or spaces. `openid` is dropped, because it is always requested.
-fn scopes() -> Rule<Vec<String>> {
+fn scopes_rule() -> ValueRule<Vec<String>> {
     let allowed = format!("a list of up to {SCOPES_MAX} scopes, each of up to {VALUE_BYTES_MAX} bytes");
-    rule(allowed, |text| {
-        list(
+    new_rule(allowed, |text| {
+        collect_valid_items(
             text.split([',', ' ']).filter(|scope| *scope != "openid"),
             SCOPES_MAX,
         )
     })
 }
 
-fn list<'a>(items: impl Iterator<Item = &'a str>, items_max: usize) -> Option<Vec<String>> {
+fn collect_valid_items<'a>(items: impl Iterator<Item = &'a str>, items_max: usize) -> Option<Vec<String>> {
     let items: Vec<String> = items.filter(|item| !item.is_empty()).map(str::to_owned).collect();
-    (items.len() <= items_max && items.iter().all(|item| is_plain(item))).then_some(items)
+    (items.len() <= items_max && items.iter().all(|item| is_valid_value(item))).then_some(items)
 }
 
-fn is_plain(text: &str) -> bool {
+fn is_valid_value(text: &str) -> bool {
     text.len() <= VALUE_BYTES_MAX && !text.contains(char::is_control)
 }
 
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use crate::config::keys::Source;
+    use crate::config::keys::ValueSource;
 
     /// Reads a valid configuration with single sign-on, after applying `changes` to it.
-    pub(crate) fn read(changes: &[(&str, &str)]) -> Result<Option<SignOnConfig>, String> {
+    pub(crate) fn read_with_overrides(changes: &[(&str, &str)]) -> Result<Option<SignOnConfig>, String> {
         let valid = [
             ("node_id", "1"),
             ("data_dir", "/data"),
@@ -247,16 +248,16 @@ pub(crate) mod tests {
             (REDIRECT_URL, "https://pushrail.example/console/sign-on/callback"),
             (OPERATOR_GROUPS, "ops"),
         ];
-        let mut keys = Keys::default();
+        let mut keys = ConfigKeys::default();
         for (key, value) in valid.iter().chain(changes) {
-            keys.give(key, value, Source::Program);
+            keys.set(key, value, ValueSource::Program);
         }
         let config = Config::read(&mut keys).map_err(|error| error.to_string())?;
         Ok(config.sign_on)
     }
 
     #[test]
-    fn a_missing_or_unsafe_setting_is_the_only_error_and_is_named() {
+    fn reports_missing_or_unsafe_setting() {
         let too_many = vec!["group"; GROUPS_MAX + 1].join(",");
         for (key, value, expected) in [
             ("credentials.keys_file", "", "key ring"),
@@ -271,7 +272,7 @@ pub(crate) mod tests {
             (REDIRECT_URL, "https://pushrail.example/console", SIGN_ON_CALLBACK),
             ("sign_on.groups_claim", "", "1 to 512 bytes"),
         ] {
-            let error = read(&[(key, value)]).unwrap_err();
+            let error = read_with_overrides(&[(key, value)]).unwrap_err();
 
             assert_eq!(error.matches("): expected ").count(), 1, "{error}");
             assert!(error.contains(&format!("{key} =")), "{error}");
@@ -280,15 +281,18 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn an_empty_issuer_turns_sign_on_off() {
-        assert_eq!(read(&[(ISSUER, ""), ("credentials.keys_file", "")]), Ok(None));
+    fn empty_issuer_disables_sign_on() {
+        assert_eq!(
+            read_with_overrides(&[(ISSUER, ""), ("credentials.keys_file", "")]),
+            Ok(None)
+        );
     }
 
     #[test]
-    fn a_group_may_contain_spaces_backslashes_and_escaped_commas() {
+    fn group_names_allow_spaces_and_escapes() {
         let groups = r"Site Reliability, CN=ops\,OU=Groups ,CORP\ops,";
 
-        let config = read(&[
+        let config = read_with_overrides(&[
             (OPERATOR_GROUPS, groups),
             ("sign_on.scopes", "openid email,groups"),
         ]);

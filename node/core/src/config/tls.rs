@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::config::keys::Keys;
-use crate::config::units;
+use crate::config::keys::ConfigKeys;
+use crate::config::parsers;
 
 const CERTIFICATE: &str = "tls.certificate_file";
 const KEY: &str = "tls.key_file";
@@ -33,7 +33,7 @@ pub struct TlsConfig {
 
 /// A file's path, together with the configuration key that names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct NamedFile<'a> {
+pub(crate) struct ConfiguredFile<'a> {
     /// The configuration key.
     pub(crate) key: &'static str,
     /// The file's path.
@@ -42,47 +42,47 @@ pub(crate) struct NamedFile<'a> {
 
 impl TlsConfig {
     /// Whether the gRPC and HTTP ports require TLS.
-    pub fn protects_clients(&self) -> bool {
+    pub fn requires_client_tls(&self) -> bool {
         self.client_files().is_some() && !self.accept_plain
     }
 
     /// Whether the peer port requires mutual TLS.
-    pub fn protects_peers(&self) -> bool {
+    pub fn requires_peer_tls(&self) -> bool {
         self.peer_files().is_some() && !self.accept_plain
     }
 
     /// Returns the certificate and key files of the gRPC and HTTP ports.
-    pub(crate) fn client_files(&self) -> Option<[NamedFile<'_>; 2]> {
+    pub(crate) fn client_files(&self) -> Option<[ConfiguredFile<'_>; 2]> {
         Some([
-            named(CERTIFICATE, self.certificate_file.as_ref())?,
-            named(KEY, self.key_file.as_ref())?,
+            configured_file(CERTIFICATE, self.certificate_file.as_ref())?,
+            configured_file(KEY, self.key_file.as_ref())?,
         ])
     }
 
     /// Returns the certificate, key and CA files of the peer port.
-    pub(crate) fn peer_files(&self) -> Option<[NamedFile<'_>; 3]> {
+    pub(crate) fn peer_files(&self) -> Option<[ConfiguredFile<'_>; 3]> {
         Some([
-            named(PEER_CERTIFICATE, self.peer_certificate_file.as_ref())?,
-            named(PEER_KEY, self.peer_key_file.as_ref())?,
-            named(PEER_CA, self.peer_ca_file.as_ref())?,
+            configured_file(PEER_CERTIFICATE, self.peer_certificate_file.as_ref())?,
+            configured_file(PEER_KEY, self.peer_key_file.as_ref())?,
+            configured_file(PEER_CA, self.peer_ca_file.as_ref())?,
         ])
     }
 
     /// Reads the configuration keys of the `tls` section.
-    pub(super) fn read(keys: &mut Keys) -> Self {
+    pub(super) fn read(keys: &mut ConfigKeys) -> Self {
         Self {
-            certificate_file: keys.take(CERTIFICATE, "", units::path_or_empty()),
-            key_file: keys.take(KEY, "", units::path_or_empty()),
-            names: keys.take("tls.names", "", units::hosts()),
-            peer_certificate_file: keys.take(PEER_CERTIFICATE, "", units::path_or_empty()),
-            peer_key_file: keys.take(PEER_KEY, "", units::path_or_empty()),
-            peer_ca_file: keys.take(PEER_CA, "", units::path_or_empty()),
-            accept_plain: keys.take(ACCEPT_PLAIN, "false", units::yes_or_no()),
+            certificate_file: keys.read_or_default(CERTIFICATE, "", parsers::path_or_empty()),
+            key_file: keys.read_or_default(KEY, "", parsers::path_or_empty()),
+            names: keys.read_or_default("tls.names", "", parsers::host_list()),
+            peer_certificate_file: keys.read_or_default(PEER_CERTIFICATE, "", parsers::path_or_empty()),
+            peer_key_file: keys.read_or_default(PEER_KEY, "", parsers::path_or_empty()),
+            peer_ca_file: keys.read_or_default(PEER_CA, "", parsers::path_or_empty()),
+            accept_plain: keys.read_or_default(ACCEPT_PLAIN, "false", parsers::boolean()),
         }
     }
 
     /// Checks that related files, such as a certificate and its key, are either all set or all unset.
-    pub(super) fn check(&self, keys: &mut Keys) {
+    pub(super) fn check(&self, keys: &mut ConfigKeys) {
         let groups = [
             &[(CERTIFICATE, &self.certificate_file), (KEY, &self.key_file)][..],
             &[
@@ -91,19 +91,19 @@ impl TlsConfig {
                 (PEER_CA, &self.peer_ca_file),
             ],
         ];
-        let mut refused = false;
+        let mut rejected = false;
         for group in groups {
-            let Some((given, _)) = group.iter().find(|(_, path)| path.is_some()) else {
+            let Some((set_key, _)) = group.iter().find(|(_, path)| path.is_some()) else {
                 continue;
             };
             for (key, _) in group.iter().filter(|(_, path)| path.is_none()) {
-                refused = true;
-                keys.refuse(key, &format!("a file path, because {given} is set"));
+                rejected = true;
+                keys.reject(key, &format!("a file path, because {set_key} is set"));
             }
         }
         let none = self.client_files().is_none() && self.peer_files().is_none();
-        if self.accept_plain && none && !refused {
-            keys.refuse(
+        if self.accept_plain && none && !rejected {
+            keys.reject(
                 ACCEPT_PLAIN,
                 &format!("false, because TLS is off unless {CERTIFICATE} or {PEER_CERTIFICATE} is set"),
             );
@@ -111,35 +111,35 @@ impl TlsConfig {
     }
 }
 
-fn named<'a>(key: &'static str, path: Option<&'a PathBuf>) -> Option<NamedFile<'a>> {
-    path.map(|path| NamedFile { key, path })
+fn configured_file<'a>(key: &'static str, path: Option<&'a PathBuf>) -> Option<ConfiguredFile<'a>> {
+    path.map(|path| ConfiguredFile { key, path })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::keys::Source;
+    use crate::config::keys::ValueSource;
 
-    fn read(given: &[(&str, &str)]) -> Result<TlsConfig, String> {
-        let mut keys = Keys::default();
-        for (key, value) in given {
-            keys.give(key, value, Source::Program);
+    fn read_config(settings: &[(&str, &str)]) -> Result<TlsConfig, String> {
+        let mut keys = ConfigKeys::default();
+        for (key, value) in settings {
+            keys.set(key, value, ValueSource::Program);
         }
         let tls = TlsConfig::read(&mut keys);
         tls.check(&mut keys);
-        keys.done().map(|()| tls).map_err(|error| error.to_string())
+        keys.finish().map(|()| tls).map_err(|error| error.to_string())
     }
 
     #[test]
-    fn files_that_belong_together_are_given_together() {
-        for (given, missing) in [
+    fn related_files_must_be_set_together() {
+        for (settings, missing) in [
             (&[(CERTIFICATE, "/c")][..], &[KEY][..]),
             (&[(KEY, "/k")], &[CERTIFICATE]),
             (&[(PEER_KEY, "/k")], &[PEER_CERTIFICATE, PEER_CA]),
             (&[(PEER_CERTIFICATE, "/c"), (PEER_KEY, "/k")], &[PEER_CA]),
             (&[(ACCEPT_PLAIN, "true")], &[ACCEPT_PLAIN]),
         ] {
-            let error = read(given).unwrap_err();
+            let error = read_config(settings).unwrap_err();
 
             assert_eq!(error.matches("): expected ").count(), missing.len(), "{error}");
             assert!(
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_are_protected_once_they_take_no_plain_text() {
+    fn tls_is_required_unless_plaintext_accepted() {
         let all = [
             (CERTIFICATE, "/c"),
             (KEY, "/k"),
@@ -159,9 +159,9 @@ mod tests {
             (PEER_CA, "/a"),
             (ACCEPT_PLAIN, "true"),
         ];
-        let protects = |given: &[(&str, &str)]| {
-            let tls = read(given).unwrap();
-            (tls.protects_clients(), tls.protects_peers())
+        let protects = |settings: &[(&str, &str)]| {
+            let tls = read_config(settings).unwrap();
+            (tls.requires_client_tls(), tls.requires_peer_tls())
         };
 
         assert_eq!(protects(&[]), (false, false));

@@ -6,14 +6,14 @@ use pushrail_model::ids::{AttemptId, DeliveryId, EventId, EventSeq};
 use pushrail_model::outcome::Outcome;
 use pushrail_model::verdict::Verdict;
 
-use crate::convert::{death, failure, moment, payload, span};
+use crate::convert::{death_reason_to_proto, failure, moment, payload_bytes, span};
 
 /// The bytes that encryption adds to a response excerpt: the encryption header, and the error message that is encrypted
 /// along with the excerpt.
-const SEAL_BYTES: usize = 2560;
+const ENCRYPTION_OVERHEAD_BYTES: usize = 2560;
 
 /// Converts an attempt, with at most `excerpt_bytes_max` of the response. The caller fills in `request`.
-pub(crate) fn attempt(
+pub(crate) fn attempt_to_proto(
     record: &AttemptRecord,
     id: DeliveryId,
     destination: &str,
@@ -24,7 +24,7 @@ pub(crate) fn attempt(
     let excerpt = match observed.excerpt.len() {
         bytes if !observed.excerpt_sealed => observed.excerpt.slice(..bytes.min(excerpt_bytes_max)),
         // Omit an encrypted excerpt that is too long. Truncating it would make it impossible to decrypt.
-        bytes if bytes > excerpt_bytes_max + SEAL_BYTES => bytes::Bytes::new(),
+        bytes if bytes > excerpt_bytes_max + ENCRYPTION_OVERHEAD_BYTES => bytes::Bytes::new(),
         _ => observed.excerpt.clone(),
     };
     let sent = attempt.transformed.as_ref();
@@ -52,13 +52,13 @@ pub(crate) fn attempt(
         excerpt,
         retry_after: observed.retry_after.and_then(span),
         remote: observed.remote.clone(),
-        verdict: Some(verdict(attempt.verdict)),
+        verdict: Some(verdict_to_proto(attempt.verdict)),
         recorded: moment(record.recorded),
         effective: record.effective,
         next_due: record.next_due.and_then(moment),
         exchange: attempt.exchange.map(|exchange| v1::Exchange {
             first_attempt: AttemptId {
-                delivery: sibling(id, exchange.first, exchange.destination_index),
+                delivery: sibling_delivery_id(id, exchange.first, exchange.destination_index),
                 run: exchange.run,
                 number: exchange.number,
                 epoch: attempt.epoch,
@@ -67,12 +67,16 @@ pub(crate) fn attempt(
             events: exchange.events,
             bytes: exchange.bytes,
         }),
-        refusals: attempt.rejections.iter().map(|one| refused(one, id)).collect(),
+        refusals: attempt
+            .rejections
+            .iter()
+            .map(|rejection| rejected_batch_to_proto(rejection, id))
+            .collect(),
         excerpt_sealed: observed.excerpt_sealed,
         destination_version: attempt.sent.map(|sent| sent.destination_version),
         request: None,
-        sent_payload: sent.and_then(|sent| payload(&sent.body)),
-        sent_request: sent.and_then(|sent| payload(&sent.request)),
+        sent_payload: sent.and_then(|sent| payload_bytes(&sent.body)),
+        sent_request: sent.and_then(|sent| payload_bytes(&sent.request)),
         sent_sealed: sent.is_some_and(|sent| sent.body.is_sealed()),
         transformed_by: attempt.transformed_by.map_or_else(String::new, |by| {
             AttemptId {
@@ -86,14 +90,14 @@ pub(crate) fn attempt(
     }
 }
 
-fn refused(refusal: &RefusedBatch, id: DeliveryId) -> v1::Refusal {
-    let observed = &refusal.observed;
+fn rejected_batch_to_proto(rejection: &RefusedBatch, id: DeliveryId) -> v1::Refusal {
+    let observed = &rejection.observed;
     v1::Refusal {
-        first_delivery: sibling(id, refusal.first, refusal.destination_index).to_string(),
-        started: moment(refusal.start),
-        took: span(refusal.duration),
-        events: refusal.events,
-        failure: failure(&Outcome::Failed(refusal.failure.clone())),
+        first_delivery: sibling_delivery_id(id, rejection.first, rejection.destination_index).to_string(),
+        started: moment(rejection.start),
+        took: span(rejection.duration),
+        events: rejection.events,
+        failure: failure(&Outcome::Failed(rejection.failure.clone())),
         status: observed.status.map(u32::from),
         detail: observed.detail.clone(),
         excerpt: observed.excerpt.clone(),
@@ -103,14 +107,14 @@ fn refused(refusal: &RefusedBatch, id: DeliveryId) -> v1::Refusal {
 }
 
 /// Returns the id of another delivery in the same batch.
-fn sibling(id: DeliveryId, seq: EventSeq, place: u16) -> DeliveryId {
+fn sibling_delivery_id(id: DeliveryId, seq: EventSeq, index: u16) -> DeliveryId {
     DeliveryId {
         event: EventId { seq, ..id.event },
-        destination_index: place,
+        destination_index: index,
     }
 }
 
-fn verdict(verdict: Verdict) -> v1::Verdict {
+fn verdict_to_proto(verdict: Verdict) -> v1::Verdict {
     let verdict = match verdict {
         // Attempts with these verdicts are never recorded.
         Verdict::Cancel | Verdict::Exclude => return v1::Verdict::default(),
@@ -122,7 +126,7 @@ fn verdict(verdict: Verdict) -> v1::Verdict {
             retries_max,
         }),
         Verdict::DeadLetter(reason) => v1::verdict::Verdict::Bury(v1::verdict::Bury {
-            reason: i32::from(death(reason)),
+            reason: i32::from(death_reason_to_proto(reason)),
         }),
     };
     v1::Verdict {

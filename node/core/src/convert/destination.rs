@@ -16,30 +16,33 @@ use crate::convert::{moment, span};
 use crate::keyring;
 
 /// Whether a destination matches a list's filter.
-pub(crate) fn fits(asked: &v1::ListDestinationsRequest, destination: &Destination) -> bool {
-    let mut labels = asked.labels.iter();
-    (asked.kind.is_empty() || asked.kind == destination.spec.kind)
+pub(crate) fn matches_filter(request: &v1::ListDestinationsRequest, destination: &Destination) -> bool {
+    let mut labels = request.labels.iter();
+    (request.kind.is_empty() || request.kind == destination.spec.kind)
         && labels.all(|(name, text)| destination.spec.labels.get(name) == Some(text))
 }
 
 /// Returns a destination's fields for the change log, always in the same order.
-pub(crate) fn fields(spec: &DestinationSpec, state: &DestinationState) -> Vec<(&'static str, String)> {
+pub(crate) fn change_log_fields(
+    spec: &DestinationSpec,
+    state: &DestinationState,
+) -> Vec<(&'static str, String)> {
     let state = match state {
         DestinationState::Active => "active".to_owned(),
         DestinationState::Paused => "paused".to_owned(),
-        DestinationState::Disabled { why } => format!("disabled: {why}"),
+        DestinationState::Disabled { why: reason } => format!("disabled: {reason}"),
         DestinationState::Removed { .. } => "removed".to_owned(),
     };
     vec![
         ("kind", spec.kind.clone()),
         ("settings", String::from_utf8_lossy(&spec.settings).into_owned()),
-        ("retry", retry_in_a_line(&spec.retry)),
+        ("retry", format_retry_policy(&spec.retry)),
         ("concurrency", spec.concurrency.to_string()),
         ("description", spec.description.clone()),
-        ("labels", in_a_line(&spec.labels)),
-        ("rate_limit", rate_in_words(spec.rate_limit)),
-        ("hold_behind_dead", hold_in_words(spec.hold_behind_dead)),
-        ("disable_after", disable_in_words(spec.disable_after)),
+        ("labels", format_labels(&spec.labels)),
+        ("rate_limit", format_rate_limit(spec.rate_limit)),
+        ("hold_behind_dead", format_hold_behind_dead(spec.hold_behind_dead)),
+        ("disable_after", format_disable_after(spec.disable_after)),
         ("transform", spec.transform.clone()),
         ("state", state),
     ]
@@ -47,17 +50,17 @@ pub(crate) fn fields(spec: &DestinationSpec, state: &DestinationState) -> Vec<(&
 
 /// Returns a destination's limit on events per second. If it has no limit of its own, returns the default of its
 /// destination type. 0 means no limit.
-pub(crate) fn rate_limit(spec: &DestinationSpec) -> u32 {
+pub(crate) fn effective_rate_limit(spec: &DestinationSpec) -> u32 {
     match spec.rate_limit {
         0 => registry::find_adapter(&spec.kind).map_or(0, |adapter| adapter.spec().rate),
-        own => own,
+        configured => configured,
     }
 }
 
 /// Returns a destination's limit on concurrent requests. The state does not record whether a user chose the stored
 /// limit. A stored limit that equals the general default is therefore treated as unset, and the destination type's
 /// default is returned instead.
-pub(crate) fn concurrency(spec: &DestinationSpec) -> u32 {
+pub(crate) fn effective_concurrency(spec: &DestinationSpec) -> u32 {
     match registry::find_adapter(&spec.kind) {
         Some(adapter) if spec.concurrency == limits::DESTINATION_CONCURRENCY_DEFAULT => {
             adapter.default_concurrency()
@@ -67,7 +70,7 @@ pub(crate) fn concurrency(spec: &DestinationSpec) -> u32 {
 }
 
 /// Formats a rate limit. The result is empty if the destination has no limit of its own.
-fn rate_in_words(rate_limit: u32) -> String {
+fn format_rate_limit(rate_limit: u32) -> String {
     match rate_limit {
         0 => String::new(),
         rate_limit => rate_limit.to_string(),
@@ -75,12 +78,12 @@ fn rate_in_words(rate_limit: u32) -> String {
 }
 
 /// Formats `hold_behind_dead`. The result is empty for the default.
-fn hold_in_words(holds: bool) -> String {
+fn format_hold_behind_dead(holds: bool) -> String {
     if holds { "true" } else { "" }.to_owned()
 }
 
 /// Formats `disable_after`. The result is empty for the default.
-fn disable_in_words(after: Option<Span>) -> String {
+fn format_disable_after(after: Option<Span>) -> String {
     match after {
         None => String::new(),
         Some(Span::ZERO) => "never".to_owned(),
@@ -89,17 +92,17 @@ fn disable_in_words(after: Option<Span>) -> String {
 }
 
 /// Converts a destination, without its credential.
-pub(crate) fn message(
+pub(crate) fn to_proto(
     tenant: &TenantId,
     destination: &Destination,
     counts: DestinationCounts,
     owner: Option<NodeId>,
     health: Option<v1::Health>,
 ) -> v1::Destination {
-    let (state, disabled_why) = match &destination.state {
+    let (state, disabled_reason) = match &destination.state {
         DestinationState::Active => (v1::DestinationState::Active, String::new()),
         DestinationState::Paused => (v1::DestinationState::Paused, String::new()),
-        DestinationState::Disabled { why } => (v1::DestinationState::Disabled, why.clone()),
+        DestinationState::Disabled { why: reason } => (v1::DestinationState::Disabled, reason.clone()),
         DestinationState::Removed { .. } => (v1::DestinationState::Removed, String::new()),
     };
     v1::Destination {
@@ -107,18 +110,18 @@ pub(crate) fn message(
         destination: destination.id.to_string(),
         kind: destination.spec.kind.clone(),
         settings: String::from_utf8_lossy(&destination.spec.settings).into_owned(),
-        retry: Some(retry_message(&destination.spec.retry)),
-        concurrency: concurrency(&destination.spec),
+        retry: Some(retry_policy_to_proto(&destination.spec.retry)),
+        concurrency: effective_concurrency(&destination.spec),
         description: destination.spec.description.clone(),
         labels: destination.spec.labels.clone(),
-        rate_limit: rate_limit(&destination.spec),
+        rate_limit: effective_rate_limit(&destination.spec),
         hold_behind_dead: destination.spec.hold_behind_dead,
         disable_after: span(destination.spec.effective_disable_after().unwrap_or(Span::ZERO)),
         transform: destination.spec.transform.clone(),
         probing: false,
         health,
         state: i32::from(state),
-        disabled_why,
+        disabled_why: disabled_reason,
         held_since: destination.held_since.and_then(moment),
         version: destination.version,
         created: moment(destination.created),
@@ -131,7 +134,7 @@ pub(crate) fn message(
         }),
         shard: u32::from(destination.shard.number()),
         owner_node: owner.map_or(0, |owner| owner.0),
-        credential_key: keyring::key_of(&destination.spec.credential)
+        credential_key: keyring::sealing_key_id(&destination.spec.credential)
             .unwrap_or_default()
             .to_owned(),
         credential_overlap_until: destination
@@ -150,7 +153,7 @@ pub(crate) fn message(
     }
 }
 
-fn retry_message(policy: &RetryPolicy) -> v1::RetryPolicy {
+fn retry_policy_to_proto(policy: &RetryPolicy) -> v1::RetryPolicy {
     let waits = match &policy.waits {
         RetryDelays::Exponential {
             first,
@@ -175,7 +178,7 @@ fn retry_message(policy: &RetryPolicy) -> v1::RetryPolicy {
 }
 
 /// Prints a retry policy on one line.
-fn retry_in_a_line(policy: &RetryPolicy) -> String {
+fn format_retry_policy(policy: &RetryPolicy) -> String {
     let waits = match &policy.waits {
         RetryDelays::Exponential {
             first,
@@ -184,28 +187,28 @@ fn retry_in_a_line(policy: &RetryPolicy) -> String {
             retries,
         } => format!(
             "first {}, factor {factor}, cap {}, {retries} retries",
-            in_words(*first),
-            in_words(*cap)
+            format_span(*first),
+            format_span(*cap)
         ),
         RetryDelays::Explicit(waits) => {
-            let waits: Vec<String> = waits.iter().map(|wait| in_words(*wait)).collect();
+            let waits: Vec<String> = waits.iter().map(|wait| format_span(*wait)).collect();
             format!("waits {}", waits.join(","))
         }
     };
     format!(
         "{waits}; window {}, floor {}",
-        in_words(policy.window),
-        in_words(policy.min_delay)
+        format_span(policy.window),
+        format_span(policy.min_delay)
     )
 }
 
 /// Formats labels as `name=value` pairs on one line.
-pub(crate) fn in_a_line(labels: &BTreeMap<String, String>) -> String {
+pub(crate) fn format_labels(labels: &BTreeMap<String, String>) -> String {
     let labels = labels.iter().map(|(name, text)| format!("{name}={text}"));
     labels.collect::<Vec<_>>().join(", ")
 }
 
-fn in_words(length: Span) -> String {
+fn format_span(length: Span) -> String {
     format_duration(length.as_duration())
 }
 
@@ -214,9 +217,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_policy_is_told_in_a_line() {
+    fn formats_retry_policy_on_one_line() {
         assert_eq!(
-            retry_in_a_line(&RetryPolicy::default()),
+            format_retry_policy(&RetryPolicy::default()),
             "first 5s, factor 4, cap 6h, 10 retries; window 1d, floor 1m"
         );
     }

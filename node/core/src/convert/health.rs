@@ -8,22 +8,22 @@ use pushrail_model::outcome::Cause;
 use crate::convert::{moment, span};
 
 /// Converts a destination's health signals, and the status that they imply, to an API message.
-pub(crate) fn message(signs: &HealthInputs, state: &DestinationState) -> v1::Health {
-    let (health, reason) = signs.evaluate();
+pub(crate) fn to_proto(inputs: &HealthInputs, state: &DestinationState) -> v1::Health {
+    let (health, reason) = inputs.evaluate();
     v1::Health {
-        status: status(health).into(),
-        why: why(signs, reason, state),
-        failures: signs.latest.failures,
-        failing_since: signs.latest.failing_since.and_then(moment),
-        last_delivered: signs.latest.delivered.and_then(moment),
-        recent_delivered: signs.recent.delivered,
-        recent_failed: signs.recent.failed,
-        overdue: span(signs.overdue).filter(|_| signs.overdue.0 > 0),
+        status: status_to_proto(health).into(),
+        why: describe_reason(inputs, reason, state),
+        failures: inputs.latest.failures,
+        failing_since: inputs.latest.failing_since.and_then(moment),
+        last_delivered: inputs.latest.delivered.and_then(moment),
+        recent_delivered: inputs.recent.delivered,
+        recent_failed: inputs.recent.failed,
+        overdue: span(inputs.overdue).filter(|_| inputs.overdue.0 > 0),
     }
 }
 
 /// Converts a health status.
-pub(crate) fn status(health: Health) -> HealthStatus {
+pub(crate) fn status_to_proto(health: Health) -> HealthStatus {
     match health {
         Health::Healthy => HealthStatus::Healthy,
         Health::Degraded => HealthStatus::Degraded,
@@ -31,23 +31,27 @@ pub(crate) fn status(health: Health) -> HealthStatus {
     }
 }
 
-fn why(signs: &HealthInputs, reason: Reason, state: &DestinationState) -> String {
-    let last = signs.latest.last_failure.map(failure).unwrap_or_default();
+fn describe_reason(inputs: &HealthInputs, reason: Reason, state: &DestinationState) -> String {
+    let last = inputs
+        .latest
+        .last_failure
+        .map(describe_failure)
+        .unwrap_or_default();
     match reason {
         Reason::Fine => String::new(),
         Reason::Disabled => match state {
-            DestinationState::Disabled { why } => format!("disabled: {why}"),
+            DestinationState::Disabled { why: reason } => format!("disabled: {reason}"),
             DestinationState::Active | DestinationState::Paused | DestinationState::Removed { .. } => {
                 "disabled".to_owned()
             }
         },
         Reason::AuthOrMissing => last,
-        Reason::Failures => format!("{} consecutive failures: {last}", signs.latest.failures),
+        Reason::Failures => format!("{} consecutive failures: {last}", inputs.latest.failures),
         Reason::Rate => {
-            let attempts = signs.recent.delivered + signs.recent.failed;
+            let attempts = inputs.recent.delivered + inputs.recent.failed;
             format!(
                 "{} of {attempts} attempts failed in the last 15 minutes",
-                signs.recent.failed
+                inputs.recent.failed
             )
         }
         Reason::Blocked => {
@@ -61,8 +65,8 @@ fn why(signs: &HealthInputs, reason: Reason, state: &DestinationState) -> String
 }
 
 /// Describes a failure.
-pub(crate) fn failure(last: LastFailure) -> String {
-    let what = match last.cause {
+pub(crate) fn describe_failure(last: LastFailure) -> String {
+    let description = match last.cause {
         Cause::Network => "connection failed",
         Cause::Timeout => "timed out",
         Cause::Throttle => "rate limited",
@@ -75,8 +79,8 @@ pub(crate) fn failure(last: LastFailure) -> String {
         Cause::Duplicate | Cause::FailedWithBatch | Cause::Expired | Cause::Unknown => "unknown cause",
     };
     match last.status {
-        Some(status) => format!("{what} ({status})"),
-        None => what.to_owned(),
+        Some(status) => format!("{description} ({status})"),
+        None => description.to_owned(),
     }
 }
 
@@ -87,24 +91,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_reason_is_told_in_words() {
-        let mut signs = HealthInputs::default();
-        assert_eq!(message(&signs, &DestinationState::Active).why, "");
+    fn describes_each_health_reason() {
+        let mut inputs = HealthInputs::default();
+        assert_eq!(to_proto(&inputs, &DestinationState::Active).why, "");
 
-        signs.overdue = Span::from_secs(750);
+        inputs.overdue = Span::from_secs(750);
         assert_eq!(
-            message(&signs, &DestinationState::Active).why,
+            to_proto(&inputs, &DestinationState::Active).why,
             "deliveries are late by 12 min"
         );
 
         for at in 1..=54 {
-            signs.latest.record_failure(LastFailure {
+            inputs.latest.record_failure(LastFailure {
                 cause: Cause::Server,
                 status: Some(500),
                 at: Timestamp(at),
             });
         }
-        let failing = message(&signs, &DestinationState::Active);
+        let failing = to_proto(&inputs, &DestinationState::Active);
         assert_eq!(failing.status(), HealthStatus::Failing);
         assert_eq!(failing.why, "54 consecutive failures: server error (500)");
     }

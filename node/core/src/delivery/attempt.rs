@@ -26,20 +26,20 @@ use pushrail_raft::replica::Replica;
 use pushrail_scripts::ScriptRunner;
 
 use crate::delivery::batch_reply::{SentBatch, SplitReply, is_unknown_code};
+use crate::delivery::encryption::EventEncryption;
 use crate::delivery::fence::FenceGuard;
 use crate::delivery::link_cache::OpenLink;
 use crate::delivery::message::ReturnedDelivery;
 use crate::delivery::order;
-use crate::delivery::outgoing::{self, Outgoing, Withheld};
+use crate::delivery::outgoing::{self, OutgoingContent, WithholdReason};
 use crate::delivery::refilter;
-use crate::delivery::sealing::Sealing;
 use crate::delivery::unknown_code;
 use crate::delivery::verdict::{self, VerdictInput};
 use crate::keyring::Keyring;
 use crate::metrics::{ATTEMPT_DURATION_SECONDS, ATTEMPTS_TOTAL, PUBLISH_TO_RECEIVER_SECONDS};
 use crate::traces;
 
-const WINDOW_OVER: &str = "the retry window ended while the destination was still failing";
+const RETRY_WINDOW_EXPIRED: &str = "the retry window ended while the destination was still failing";
 
 /// The context that all attempts on this node share.
 pub(crate) struct AttemptContext {
@@ -51,7 +51,7 @@ pub(crate) struct AttemptContext {
 }
 
 /// The deliveries to send to a destination in one request, and the data that is needed to send them.
-pub(crate) struct Job {
+pub(crate) struct AttemptBatch {
     pub(crate) queue: QueueKey,
     /// The deliveries to send. The list is never empty.
     pub(crate) due: Vec<DueDelivery>,
@@ -59,24 +59,24 @@ pub(crate) struct Job {
     /// destination's settings.
     pub(crate) link: Result<OpenLink, Vec<InvalidField>>,
     /// For each delivery, the rejections of earlier batches that contained it.
-    pub(crate) refusals: HashMap<EventSeq, Vec<BatchRejection>>,
+    pub(crate) rejections: HashMap<EventSeq, Vec<BatchRejection>>,
     pub(crate) epoch: Epoch,
     /// The time on the replicated state's clock at which the delivery loop decided to start these deliveries.
-    pub(crate) decided: Timestamp,
+    pub(crate) decided_at: Timestamp,
     /// Whether the retry window of these deliveries ended while the destination was failing. If so, they become dead
     /// letters without being sent.
-    pub(crate) window_over: bool,
+    pub(crate) retry_window_expired: bool,
     /// Whether the data format lets attempts record the destination's version.
     pub(crate) records_version: bool,
 }
 
-impl Job {
+impl AttemptBatch {
     /// Returns the destination's adapter, or `None` if this version does not know the destination type.
-    pub(crate) fn kind(&self) -> Option<&'static dyn Adapter> {
+    pub(crate) fn adapter(&self) -> Option<&'static dyn Adapter> {
         registry::find_adapter(&self.due.first()?.destination.spec.kind)
     }
 
-    pub(super) fn key(&self, due: &DueDelivery) -> DeliveryKey {
+    pub(super) fn delivery_key(&self, due: &DueDelivery) -> DeliveryKey {
         DeliveryKey {
             partition: self.queue.shard.partition(),
             tenant: self.queue.tenant,
@@ -86,12 +86,12 @@ impl Job {
     }
 }
 
-fn number(due: &DueDelivery) -> AttemptNumber {
+fn next_attempt_number(due: &DueDelivery) -> AttemptNumber {
     AttemptNumber(due.delivery.attempts_made.saturating_add(1))
 }
 
-fn requeued(due: &DueDelivery) -> ReturnedDelivery {
-    ReturnedDelivery::unsent(due.event.id.seq)
+fn return_unsent(due: &DueDelivery) -> ReturnedDelivery {
+    ReturnedDelivery::new_unsent(due.event.id.seq)
 }
 
 /// Makes one attempt for each delivery. Returns the attempts, and the deliveries to requeue without an attempt.
@@ -101,48 +101,52 @@ fn requeued(due: &DueDelivery) -> ReturnedDelivery {
 /// - Its driver process was replaced.
 /// - Its batch was rejected because of another event.
 /// - An earlier event with the same ordering key failed.
-pub(crate) async fn make(
+pub(crate) async fn run_attempts(
     context: &AttemptContext,
-    job: Job,
+    job: AttemptBatch,
     fence_guard: FenceGuard,
 ) -> (Vec<Attempt>, Vec<ReturnedDelivery>) {
-    let tenant = job.link.as_ref().map_or("", |ready| ready.tenant.as_str());
-    let refilters = job.due.iter().any(refilter::applies);
-    let making = async {
+    let tenant = job.link.as_ref().map_or("", |link| link.tenant.as_str());
+    let refilters = job.due.iter().any(refilter::is_needed);
+    let prepare = async {
         let mut filtered_out = Vec::new();
         if refilters {
             let node = (&context.replica, &context.scripts, context.keyring.as_ref());
             // Box the future, so that it does not increase the task size of attempts that run no filters.
-            filtered_out = Box::pin(refilter::withheld(node, tenant, job.queue, &job.due)).await;
+            filtered_out = Box::pin(refilter::find_withheld(node, tenant, job.queue, &job.due)).await;
         }
-        outgoing::make(&context.scripts, &context.keyring, tenant, &job.due, filtered_out).await
+        outgoing::prepare_batch(&context.scripts, &context.keyring, tenant, &job.due, filtered_out).await
     };
-    let (fence_guard, made, unchanged) = if refilters || job.due.iter().any(outgoing::runs_transform) {
+    let (fence_guard, prepared, unchanged) = if refilters || job.due.iter().any(outgoing::needs_transform) {
         // Release the fence guard while scripts run. Otherwise a slow script would keep the fence from
         // advancing, and delay calls that wait for the fence, such as pausing another destination.
-        let (fence_guard, made) = fence_guard.released_during(making).await;
-        (fence_guard, made, is_unchanged(context, &job))
+        let (fence_guard, prepared) = fence_guard.release_during(prepare).await;
+        (
+            fence_guard,
+            prepared,
+            is_destination_and_epoch_unchanged(context, &job),
+        )
     } else {
-        (fence_guard, making.await, true)
+        (fence_guard, prepare.await, true)
     };
     let lease = context.replica.lease_at(fence_guard.index());
     if !lease.is_held() || !unchanged {
-        return (Vec::new(), job.due.iter().map(requeued).collect());
+        return (Vec::new(), job.due.iter().map(return_unsent).collect());
     }
-    let start = lease.state_now().max(job.decided);
+    let start = lease.state_now().max(job.decided_at);
     // Order: check the lease and take the start time before dropping the guard. Once the guard is gone, this node may
     // report a newer fence, which promises that no more attempts will start from the state that this attempt uses.
     drop(fence_guard);
     let (mut sent, mut unsent, mut behind) = (Vec::new(), Vec::new(), Vec::new());
     let mut stopped = HashSet::new();
-    for (due, outgoing) in job.due.iter().zip(made) {
+    for (due, outgoing) in job.due.iter().zip(prepared) {
         let group = due.delivery.order_group;
         if group.is_some_and(|group| stopped.contains(&group)) {
-            behind.push(requeued(due));
+            behind.push(return_unsent(due));
             continue;
         }
-        let expired = verdict::expiry(due).is_some_and(|at| at <= start);
-        let failed = |reply| conclude_reply(context, &job, due, start, Span::ZERO, reply);
+        let expired = verdict::event_expiry(due).is_some_and(|at| at <= start);
+        let failed = |reply| attempt_from_reply(context, &job, due, start, Span::ZERO, reply);
         let attempt = match (&job.link, outgoing) {
             _ if expired => {
                 failed(SendResult::for_expired_event(
@@ -150,29 +154,34 @@ pub(crate) async fn make(
                 ))
                 .await
             }
-            _ if job.window_over => failed(SendResult::for_expired_event(WINDOW_OVER)).await,
+            _ if job.retry_window_expired => {
+                failed(SendResult::for_expired_event(RETRY_WINDOW_EXPIRED)).await
+            }
             (Err(invalid), _) => failed(SendResult::for_invalid_config(invalid)).await,
-            (Ok(_), Err(why)) => withheld(context, &job, due, start, &why),
+            (Ok(_), Err(reason)) => build_withheld_attempt(context, &job, due, start, &reason),
             (Ok(_), Ok(outgoing)) => {
                 sent.push((due, outgoing));
                 continue;
             }
         };
-        stopped.extend(group.filter(|_| !order::passes_turn(due, &attempt)));
+        stopped.extend(group.filter(|_| !order::unblocks_next_delivery(due, &attempt)));
         unsent.push(attempt);
     }
     let (attempts, mut returned) = match &job.link {
-        Ok(ready) if !sent.is_empty() => exchange(context, &job, ready, start, &sent, unsent).await,
+        Ok(link) if !sent.is_empty() => send_batch(context, &job, link, start, &sent, unsent).await,
         Ok(_) | Err(_) => (unsent, Vec::new()),
     };
     returned.extend(behind);
     // The attempts are in the same order as the job's deliveries.
     let mut rest = job.due.iter();
-    for attempt in attempts.iter().filter(|one| !one.verdict.is_cancellation()) {
+    for attempt in attempts
+        .iter()
+        .filter(|attempt| !attempt.verdict.is_cancellation())
+    {
         if let Some(due) = rest.find(|due| due.event.id.seq == attempt.delivery.seq) {
-            count(&job, due, attempt);
+            record_metrics(&job, due, attempt);
             if let Some(tracer) = traces::tracer() {
-                tracer.attempt(tenant, due, attempt);
+                tracer.record_attempt_span(tenant, due, attempt);
             }
         }
     }
@@ -181,55 +190,60 @@ pub(crate) async fn make(
 
 /// Whether the destination and the shard's epoch are unchanged since the job was scheduled. The rows are in memory, so
 /// reading them needs no blocking thread.
-fn is_unchanged(context: &AttemptContext, job: &Job) -> bool {
+fn is_destination_and_epoch_unchanged(context: &AttemptContext, job: &AttemptBatch) -> bool {
     let QueueKey {
         shard,
         tenant,
         destination,
     } = job.queue;
     let view = context.replica.view();
-    let present = query::config::destination_by_number(&view, shard.partition(), tenant, destination);
+    let current = query::config::destination_by_number(&view, shard.partition(), tenant, destination);
     let ownership = query::assignment::for_shard(&view, shard).ok().flatten();
-    present.is_ok_and(|present| present.as_ref() == job.due.first().map(|due| &due.destination))
+    current.is_ok_and(|current| current.as_ref() == job.due.first().map(|due| &due.destination))
         && ownership.is_some_and(|ownership| ownership.epoch == job.epoch)
 }
 
 /// Sends one request. Returns the attempts to record, including those in `unsent`, in the order of the job's
 /// deliveries. Also returns the deliveries to requeue.
-async fn exchange(
+async fn send_batch(
     context: &AttemptContext,
-    job: &Job,
-    ready: &OpenLink,
+    job: &AttemptBatch,
+    link: &OpenLink,
     start: Timestamp,
-    sent: &[(&DueDelivery, Outgoing<'_>)],
+    sent: &[(&DueDelivery, OutgoingContent<'_>)],
     unsent: Vec<Attempt>,
 ) -> (Vec<Attempt>, Vec<ReturnedDelivery>) {
     let now = context.replica.lease().wall_now();
     let batch: Vec<_> = sent
         .iter()
-        .map(|(due, outgoing)| dispatch(ready, due, outgoing, now))
+        .map(|(due, outgoing)| build_dispatch(link, due, outgoing, now))
         .collect();
-    let began = Instant::now();
-    let reply = send(ready.link.as_ref(), &batch, context.attempt_timeout + GRACE).await;
+    let started_at = Instant::now();
+    let reply = send(link.link.as_ref(), &batch, context.attempt_timeout + GRACE).await;
     if reply.fault == Some(SendFault::Interrupted) {
-        let mut returned = sent.iter().map(|(due, _)| requeued(due)).collect();
-        return (order::in_turn(&job.due, unsent, &mut returned), returned);
+        let mut returned = sent.iter().map(|(due, _)| return_unsent(due)).collect();
+        return (order::enforce_order(&job.due, unsent, &mut returned), returned);
     }
     let sent_batch = SentBatch {
         sent: sent.iter().map(|(due, _)| *due).collect(),
         start,
-        took: Span::from_duration(began.elapsed()),
+        took: Span::from_duration(started_at.elapsed()),
     };
     let repeats = (reply.fault.is_some() || !reply.events.is_empty())
-        && splits_on_unknown_code(context, job, &reply, &sent_batch).await;
-    let SplitReply { own, mut returned } = sent_batch.split(&reply, repeats, |reply| classify(job, reply));
+        && should_split_on_unknown_code(context, job, &reply, &sent_batch).await;
+    let SplitReply {
+        attributed: own,
+        mut returned,
+    } = sent_batch.split_reply(&reply, repeats, |reply| classify_reply(job, reply));
     let mut all = unsent;
     for (due, reply) in own {
-        all.push(conclude_reply(context, job, due, start, sent_batch.took, reply).await);
+        all.push(attempt_from_reply(context, job, due, start, sent_batch.took, reply).await);
     }
-    let mut all = order::in_turn(&job.due, all, &mut returned);
-    let were_sent: HashSet<EventSeq> = sent.iter().map(|(due, _)| due.event.id.seq).collect();
-    let attempts = all.iter_mut().filter(|one| were_sent.contains(&one.delivery.seq));
+    let mut all = order::enforce_order(&job.due, all, &mut returned);
+    let sent_seqs: HashSet<EventSeq> = sent.iter().map(|(due, _)| due.event.id.seq).collect();
+    let attempts = all
+        .iter_mut()
+        .filter(|attempt| sent_seqs.contains(&attempt.delivery.seq));
     let mut attempts: Vec<&mut Attempt> = attempts.collect();
     sent_batch.link_attempts(&mut attempts);
 
@@ -278,15 +292,15 @@ async fn exchange(
         .iter()
         .rfind(|(due, _)| due.working_key.is_some() && !unreached)
     {
-        let refusals = returned
+        let rejections = returned
             .iter_mut()
-            .filter_map(|one| Some(&mut one.refusal.as_mut()?.observed));
+            .filter_map(|attempt| Some(&mut attempt.rejection.as_mut()?.observed));
         for observed in attempts
             .iter_mut()
             .map(|attempt| &mut attempt.observed)
-            .chain(refusals)
+            .chain(rejections)
         {
-            private.sealing.conceal(observed);
+            private.sealing.encrypt_response(observed);
         }
     }
     (all, returned)
@@ -294,18 +308,18 @@ async fn exchange(
 
 /// Whether to split a batch in which several events failed with an unknown error code. The batch is split if the same
 /// kind of failure has happened before, or if one of the events has no retry left.
-async fn splits_on_unknown_code(
+async fn should_split_on_unknown_code(
     context: &AttemptContext,
-    job: &Job,
+    job: &AttemptBatch,
     reply: &SendResult,
     batch: &SentBatch<'_>,
 ) -> bool {
     let (mut failed, mut is_final) = (Vec::new(), false);
-    for (place, due) in batch.sent.iter().copied().enumerate() {
-        let reply = reply.for_event(place);
-        let outcome = classify(job, &reply);
+    for (index, due) in batch.sent.iter().copied().enumerate() {
+        let reply = reply.for_event(index);
+        let outcome = classify_reply(job, &reply);
         if matches!(&outcome, Outcome::Failed(failure) if is_unknown_code(&reply, failure)) {
-            let attempt = conclude(
+            let attempt = build_attempt(
                 context,
                 job,
                 due,
@@ -318,23 +332,25 @@ async fn splits_on_unknown_code(
             failed.push(due);
         }
     }
-    failed.len() > 1 && (is_final || unknown_code::repeats(context, job, &failed).await)
+    failed.len() > 1 && (is_final || unknown_code::is_repeated(context, job, &failed).await)
 }
 
 /// Creates the attempt record for a delivery that is not being sent to the destination.
-fn withheld(
+fn build_withheld_attempt(
     context: &AttemptContext,
-    job: &Job,
+    job: &AttemptBatch,
     due: &DueDelivery,
     start: Timestamp,
-    why: &Withheld,
+    reason: &WithholdReason,
 ) -> Attempt {
-    let (failure, detail) = why.failure();
+    let (failure, detail) = reason.to_failure();
     let mut observed = SendResult::from_fault(SendFault::Unsendable, detail).observed;
-    if let (Withheld::TransformFailed(_), Ok(sealing)) = (why, Sealing::of(&context.keyring, due)) {
-        sealing.conceal(&mut observed);
+    if let (WithholdReason::TransformFailed(_), Ok(sealing)) =
+        (reason, EventEncryption::for_delivery(&context.keyring, due))
+    {
+        sealing.encrypt_response(&mut observed);
     }
-    let mut attempt = conclude(
+    let mut attempt = build_attempt(
         context,
         job,
         due,
@@ -343,29 +359,31 @@ fn withheld(
         Outcome::Failed(failure),
         observed,
     );
-    match why {
-        Withheld::Cancelled => attempt.verdict = Verdict::Cancel,
-        Withheld::Excluded => attempt.verdict = Verdict::Exclude,
-        Withheld::FilterFailed(_) | Withheld::TransformFailed(_) | Withheld::Unavailable(_) => {}
+    match reason {
+        WithholdReason::Cancelled => attempt.verdict = Verdict::Cancel,
+        WithholdReason::Excluded => attempt.verdict = Verdict::Exclude,
+        WithholdReason::FilterFailed(_)
+        | WithholdReason::TransformFailed(_)
+        | WithholdReason::Unavailable(_) => {}
     }
     attempt
 }
 
 /// Classifies a reply and creates the attempt that records it.
-async fn conclude_reply(
+async fn attempt_from_reply(
     context: &AttemptContext,
-    job: &Job,
+    job: &AttemptBatch,
     due: &DueDelivery,
     start: Timestamp,
     took: Span,
     reply: SendResult,
 ) -> Attempt {
-    let outcome = classify(job, &reply);
-    let mut attempt = conclude(context, job, due, start, took, outcome, reply.observed);
+    let outcome = classify_reply(job, &reply);
+    let mut attempt = build_attempt(context, job, due, start, took, outcome, reply.observed);
     if attempt.verdict == Verdict::DeadLetter(DeathReason::WindowExhausted)
         && let Some(now) = current_destination(context, job, due).await
     {
-        attempt.verdict = decide(due, &now, &attempt);
+        attempt.verdict = decide_verdict(due, &now, &attempt);
     }
     if let Outcome::Failed(failure) = &mut attempt.outcome
         && failure.disables
@@ -378,10 +396,10 @@ async fn conclude_reply(
     attempt
 }
 
-fn dispatch<'a>(
-    ready: &'a OpenLink,
+fn build_dispatch<'a>(
+    link: &'a OpenLink,
     due: &'a DueDelivery,
-    outgoing: &'a Outgoing<'_>,
+    outgoing: &'a OutgoingContent<'_>,
     now: Timestamp,
 ) -> OutgoingEvent<'a> {
     let DueDelivery { delivery, event, .. } = due;
@@ -391,8 +409,8 @@ fn dispatch<'a>(
             event: event.id,
             destination_index: delivery.destination_index,
         },
-        number: number(due),
-        tenant: ready.tenant.as_str(),
+        number: next_attempt_number(due),
+        tenant: link.tenant.as_str(),
         event_type: event.new.event_type.as_str(),
         content_type: &outgoing.content_type,
         body: outgoing.body.clone(),
@@ -404,8 +422,8 @@ fn dispatch<'a>(
     }
 }
 
-fn classify(job: &Job, reply: &SendResult) -> Outcome {
-    match job.kind().zip(job.due.first()) {
+fn classify_reply(job: &AttemptBatch, reply: &SendResult) -> Outcome {
+    match job.adapter().zip(job.due.first()) {
         Some((adapter, due)) => {
             retry_statuses::classify(adapter.spec(), &due.destination.spec.settings, reply)
         }
@@ -413,9 +431,9 @@ fn classify(job: &Job, reply: &SendResult) -> Outcome {
     }
 }
 
-fn conclude(
+fn build_attempt(
     context: &AttemptContext,
-    job: &Job,
+    job: &AttemptBatch,
     due: &DueDelivery,
     start: Timestamp,
     took: Span,
@@ -423,11 +441,11 @@ fn conclude(
     observed: Observed,
 ) -> Attempt {
     let mut attempt = Attempt {
-        delivery: job.key(due),
+        delivery: job.delivery_key(due),
         destination_index: Some(due.delivery.destination_index),
         event_type: Some(due.event.new.event_type.clone()),
         run: due.delivery.run,
-        number: number(due),
+        number: next_attempt_number(due),
         epoch: job.epoch,
         node: context.node,
         start,
@@ -436,29 +454,29 @@ fn conclude(
         observed,
         verdict: Verdict::Settle,
         exchange: None,
-        rejections: job.refusals.get(&due.event.id.seq).cloned().unwrap_or_default(),
+        rejections: job.rejections.get(&due.event.id.seq).cloned().unwrap_or_default(),
         transformed_by: None,
         sent: None,
         transformed: None,
     };
-    attempt.verdict = decide(due, &due.destination, &attempt);
+    attempt.verdict = decide_verdict(due, &due.destination, &attempt);
     attempt
 }
 
 /// Decides an attempt's verdict with the retry policy of `destination`, which may be newer than `due.destination`.
-fn decide(due: &DueDelivery, destination: &Destination, attempt: &Attempt) -> Verdict {
+fn decide_verdict(due: &DueDelivery, destination: &Destination, attempt: &Attempt) -> Verdict {
     let ended = attempt.start.plus(attempt.duration);
     let mut verdict = verdict::decide(
         &attempt.outcome,
         &VerdictInput {
             policy: &destination.spec.retry,
             number: attempt.number,
-            window_used: verdict::window_used(&due.delivery, destination, ended),
+            window_used: verdict::retry_window_used(&due.delivery, destination, ended),
             retry_after: attempt.observed.retry_after,
             jitter: Jitter::from_random(rand::random()),
         },
     );
-    if let (Verdict::Retry { after, .. }, Some(expiry)) = (&mut verdict, verdict::expiry(due)) {
+    if let (Verdict::Retry { after, .. }, Some(expiry)) = (&mut verdict, verdict::event_expiry(due)) {
         // Schedule the retry no later than the event's expiry. The delivery then becomes a dead letter on time, which
         // unblocks the next event with its ordering key.
         *after = expiry.since(ended).min(*after);
@@ -469,7 +487,11 @@ fn decide(due: &DueDelivery, destination: &Destination, attempt: &Attempt) -> Ve
 /// Reads the destination from this node's current state, because it may have changed during the attempt. For example,
 /// pausing a destination also pauses the retry window. The caller therefore calls this before it makes a delivery a
 /// dead letter for exceeding that window.
-async fn current_destination(context: &AttemptContext, job: &Job, due: &DueDelivery) -> Option<Destination> {
+async fn current_destination(
+    context: &AttemptContext,
+    job: &AttemptBatch,
+    due: &DueDelivery,
+) -> Option<Destination> {
     let view = context.replica.view();
     let (queue, seq) = (job.queue, due.event.id.seq);
     let found = tokio::task::spawn_blocking(move || query::due::load_for_dispatch(&view, queue, seq)).await;
@@ -477,14 +499,14 @@ async fn current_destination(context: &AttemptContext, job: &Job, due: &DueDeliv
     found.ok()?.ok()?.map(|due| due.destination)
 }
 
-fn count(job: &Job, due: &DueDelivery, attempt: &Attempt) {
+fn record_metrics(job: &AttemptBatch, due: &DueDelivery, attempt: &Attempt) {
     let Attempt {
         outcome,
         start,
         duration: took,
         ..
     } = attempt;
-    let kind = job.kind().map_or("unknown", |adapter| adapter.spec().kind);
+    let kind = job.adapter().map_or("unknown", |adapter| adapter.spec().kind);
     // Replays and backfills are excluded, because they happen long after the event and would distort the latency.
     let is_first = attempt.run == Run(1) && attempt.number == AttemptNumber(1);
     if *outcome == Outcome::Delivered && is_first && due.delivery.tracked_by.is_none() {

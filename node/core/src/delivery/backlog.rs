@@ -8,19 +8,19 @@ use pushrail_model::time::Timestamp;
 
 /// The minimum number of rows to request in one read. Usually only one row is due. Asking for two shows in the same
 /// read whether that row is the only one.
-pub(crate) const AHEAD_MIN: usize = 2;
+pub(crate) const READ_AHEAD_MIN: usize = 2;
 /// The maximum number of rows in one read.
-const AHEAD_MAX: usize = 64;
+const READ_AHEAD_MAX: usize = 64;
 
 /// A row in a destination's schedule of deliveries: the due time and the event.
-pub(crate) type Row = (Timestamp, EventSeq);
+pub(crate) type ScheduleRow = (Timestamp, EventSeq);
 
-/// The queue's in-memory view of one destination's scheduled deliveries, each of which is a `Row`.
+/// The queue's in-memory view of one destination's scheduled deliveries, each of which is a `ScheduleRow`.
 #[derive(Debug)]
 pub(crate) struct Backlog {
     // The position of the next read. Every earlier row has already been started or read ahead.
-    cursor: Row,
-    ahead: VecDeque<Row>,
+    cursor: ScheduleRow,
+    read_ahead: VecDeque<ScheduleRow>,
     // The earliest time at which a row at or after the cursor may be due, or `None` if there is no such row.
     next: Option<Timestamp>,
     read_rows: usize,
@@ -30,16 +30,16 @@ pub(crate) struct Backlog {
     pub(crate) held: bool,
     // No row starts before this time, because the destination is waiting for a batch to fill.
     batch_wait: Option<Timestamp>,
-    gathered: Option<Gathered>,
+    partial_batch: Option<PartialBatch>,
 }
 
 /// A summary of the deliveries collected so far for a batch that is waiting to fill.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Gathered {
+pub(crate) struct PartialBatch {
     /// The first row.
-    pub(crate) first: Row,
+    pub(crate) first: ScheduleRow,
     /// The last row that was read.
-    pub(crate) last: Option<Row>,
+    pub(crate) last: Option<ScheduleRow>,
     /// The latest time at which the batch is sent.
     pub(crate) until: Timestamp,
     /// The ordering groups that may add more deliveries to the batch. An ordering group is the deliveries that share an
@@ -51,9 +51,9 @@ pub(crate) struct Gathered {
     pub(crate) bytes: usize,
 }
 
-impl Gathered {
+impl PartialBatch {
     /// Creates the summary of a batch that starts at the row `first` and is sent by `until` at the latest.
-    pub(crate) fn at(first: Row, until: Timestamp) -> Self {
+    pub(crate) fn new(first: ScheduleRow, until: Timestamp) -> Self {
         Self {
             first,
             last: None,
@@ -67,63 +67,65 @@ impl Gathered {
 
 impl Backlog {
     /// Creates a backlog whose first row is due at `due`.
-    pub(crate) fn at(due: Timestamp) -> Self {
+    pub(crate) fn new(due: Timestamp) -> Self {
         Self {
             cursor: (due, EventSeq::ZERO),
-            ahead: VecDeque::new(),
+            read_ahead: VecDeque::new(),
             next: Some(due),
-            read_rows: AHEAD_MIN,
+            read_rows: READ_AHEAD_MIN,
             held: false,
             batch_wait: None,
-            gathered: None,
+            partial_batch: None,
         }
     }
 
     /// Returns the earliest time at which the first row may be due.
-    pub(crate) fn head(&self) -> Option<Timestamp> {
-        let head = self.ahead.front().map(|(due, _)| *due).or(self.next);
+    pub(crate) fn first_due_time(&self) -> Option<Timestamp> {
+        let head = self.read_ahead.front().map(|(due, _)| *due).or(self.next);
         head.map(|due| self.batch_wait.map_or(due, |until| until.max(due)))
     }
 
     /// Delays the batch's first row and all later rows until `until`, so that the batch can fill.
-    pub(crate) fn wait_for_batch(&mut self, gathered: Gathered, until: Timestamp) {
-        self.rewind(gathered.first);
+    pub(crate) fn wait_for_batch(&mut self, partial_batch: PartialBatch, until: Timestamp) {
+        self.rewind(partial_batch.first);
         self.batch_wait = Some(until);
-        self.gathered = Some(gathered);
+        self.partial_batch = Some(partial_batch);
     }
 
     /// Removes and returns the summary of the waiting batch that starts at `first`, if there is one.
-    pub(crate) fn take_gathered(&mut self, first: Row) -> Option<Gathered> {
-        self.gathered.take().filter(|gathered| gathered.first == first)
+    pub(crate) fn take_partial_batch(&mut self, first: ScheduleRow) -> Option<PartialBatch> {
+        self.partial_batch
+            .take()
+            .filter(|partial_batch| partial_batch.first == first)
     }
 
     /// Moves the cursor past `last`. All rows up to it must have been started or deleted.
-    pub(crate) fn pass(&mut self, last: Row) {
+    pub(crate) fn advance_past(&mut self, last: ScheduleRow) {
         self.batch_wait = None;
-        self.ahead.retain(|row| *row > last);
+        self.read_ahead.retain(|row| *row > last);
         if self.cursor <= last {
-            self.cursor = after(last);
+            self.cursor = row_successor(last);
             self.next = Some(self.cursor.0);
         }
     }
 
     /// The number of rows read ahead.
-    pub(crate) fn ahead(&self) -> usize {
-        self.ahead.len()
+    pub(crate) fn read_ahead_len(&self) -> usize {
+        self.read_ahead.len()
     }
 
     /// Takes the next row that was read ahead.
-    pub(crate) fn pop(&mut self) -> Option<Row> {
-        self.ahead.pop_front()
+    pub(crate) fn pop(&mut self) -> Option<ScheduleRow> {
+        self.read_ahead.pop_front()
     }
 
     /// Where the next read starts, and how many rows it should read.
-    pub(crate) fn next_read(&self) -> (Row, usize) {
+    pub(crate) fn next_read(&self) -> (ScheduleRow, usize) {
         (self.cursor, self.read_rows)
     }
 
     /// Notes that a delivery is due at `due`. If the read cursor is already past that time, it is moved back.
-    pub(crate) fn note(&mut self, due: Timestamp) {
+    pub(crate) fn mark_due(&mut self, due: Timestamp) {
         let row = (due, EventSeq::ZERO);
         if row < self.cursor {
             self.rewind(row);
@@ -134,20 +136,20 @@ impl Backlog {
     }
 
     /// Moves the cursor back to `to` or earlier, and discards the rows that were read ahead.
-    pub(crate) fn rewind(&mut self, to: Row) {
-        let first = self.ahead.front().copied().unwrap_or(self.cursor);
-        self.ahead.clear();
+    pub(crate) fn rewind(&mut self, to: ScheduleRow) {
+        let first = self.read_ahead.front().copied().unwrap_or(self.cursor);
+        self.read_ahead.clear();
         self.cursor = self.cursor.min(first).min(to);
         self.next = Some(self.cursor.0);
-        self.read_rows = AHEAD_MIN;
+        self.read_rows = READ_AHEAD_MIN;
     }
 
     /// Adds the rows that a read starting at the cursor returned. Fewer than `limit` rows means that there are no more.
-    pub(crate) fn fill(&mut self, rows: &[Row], limit: usize, now: Timestamp) {
+    pub(crate) fn add_rows(&mut self, rows: &[ScheduleRow], limit: usize, now: Timestamp) {
         let due = rows.iter().take_while(|(due, _)| *due <= now);
-        let due: Vec<Row> = due.copied().collect();
+        let due: Vec<ScheduleRow> = due.copied().collect();
         if let Some(last) = due.last() {
-            self.cursor = after(*last);
+            self.cursor = row_successor(*last);
         }
         match rows.get(due.len()) {
             // This is the first row that is not due yet. The cursor stops here, and later rows are read when they are
@@ -160,16 +162,16 @@ impl Backlog {
             None => self.next = Some(self.cursor.0),
         }
         self.read_rows = if due.len() == limit {
-            (limit * 4).min(AHEAD_MAX)
+            (limit * 4).min(READ_AHEAD_MAX)
         } else {
-            (due.len() + 1).clamp(AHEAD_MIN, AHEAD_MAX)
+            (due.len() + 1).clamp(READ_AHEAD_MIN, READ_AHEAD_MAX)
         };
-        self.ahead.extend(due);
+        self.read_ahead.extend(due);
     }
 }
 
 /// Returns the smallest possible row that sorts after the given row.
-fn after((due, seq): Row) -> Row {
+fn row_successor((due, seq): ScheduleRow) -> ScheduleRow {
     let seq = match seq.position.checked_add(1) {
         Some(position) => EventSeq { position, ..seq },
         None => EventSeq {

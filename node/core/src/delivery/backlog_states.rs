@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use pushrail_model::hint::QueueKey;
 use pushrail_model::time::Timestamp;
 
-use crate::delivery::round_robin::{InFlight, RoundRobin};
+use crate::delivery::round_robin::{InFlightSlots, RoundRobin};
 
 /// The state of one backlog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub(crate) enum BacklogState {
 
 /// The state of one backlog, with its due time and wake-up time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Entry {
+struct BacklogEntry {
     state: BacklogState,
     /// When the backlog's first delivery is due.
     head: Option<Timestamp>,
@@ -35,7 +35,7 @@ struct Entry {
 /// The states of all backlogs, indexed for the scheduler.
 #[derive(Debug, Default)]
 pub(crate) struct BacklogStates {
-    all: HashMap<QueueKey, Entry>,
+    all: HashMap<QueueKey, BacklogEntry>,
     waiting: BTreeSet<(Timestamp, QueueKey)>,
     // The earliest due time of each backlog whose destination is not held (for example, paused). The oldest of these
     // times determines the queue's age.
@@ -53,14 +53,14 @@ impl BacklogStates {
 
     /// Sets a backlog's state. Its first delivery is due at `head`, and a waiting backlog is checked again at
     /// `wake_at`. A backlog that was already ready keeps its position in the round-robin order.
-    pub(crate) fn put(
+    pub(crate) fn set_state(
         &mut self,
         queue: QueueKey,
         state: BacklogState,
         head: Option<Timestamp>,
         wake_at: Option<Timestamp>,
     ) {
-        let entry = Entry { state, head, wake_at };
+        let entry = BacklogEntry { state, head, wake_at };
         let before = self.all.insert(queue, entry);
         if before == Some(entry) {
             return;
@@ -74,7 +74,7 @@ impl BacklogStates {
                 BacklogState::Waiting => {
                     self.waiting.insert((wake_at.unwrap_or(due), queue));
                 }
-                BacklogState::Ready => self.round_robin.join(queue),
+                BacklogState::Ready => self.round_robin.insert(queue),
                 BacklogState::Full | BacklogState::Idle => {}
             }
         }
@@ -87,8 +87,8 @@ impl BacklogStates {
         }
     }
 
-    fn unindex(&mut self, queue: QueueKey, entry: Entry, stays_ready: bool) {
-        let Entry { state, head, wake_at } = entry;
+    fn unindex(&mut self, queue: QueueKey, entry: BacklogEntry, stays_ready: bool) {
+        let BacklogEntry { state, head, wake_at } = entry;
         if let Some(due) = head {
             self.heads.remove(&(due, queue));
             if state == BacklogState::Waiting {
@@ -96,7 +96,7 @@ impl BacklogStates {
             }
         }
         if state == BacklogState::Ready && !stays_ready {
-            self.round_robin.leave(queue);
+            self.round_robin.remove(queue);
         }
     }
 
@@ -106,19 +106,19 @@ impl BacklogStates {
     }
 
     /// Returns the earliest due time of all backlogs, ignoring destinations that are held (for example, paused).
-    pub(crate) fn first_head(&self) -> Option<Timestamp> {
+    pub(crate) fn earliest_due_time(&self) -> Option<Timestamp> {
         self.heads.first().map(|(due, _)| *due)
     }
 
     /// Returns the next destination in round-robin order that may start a request. `slots` is the node's concurrency
     /// limit.
-    pub(crate) fn next_turn(&self, in_flight: &InFlight, slots: usize) -> Option<QueueKey> {
-        self.round_robin.next(in_flight, slots)
+    pub(crate) fn next_ready(&self, in_flight: &InFlightSlots, slots: usize) -> Option<QueueKey> {
+        self.round_robin.next_eligible(in_flight, slots)
     }
 
     /// Moves a destination that has just started a request to the end of the round-robin order.
-    pub(crate) fn served(&mut self, queue: QueueKey) {
-        self.round_robin.served(queue);
+    pub(crate) fn mark_served(&mut self, queue: QueueKey) {
+        self.round_robin.mark_served(queue);
     }
 
     #[cfg(test)]

@@ -15,7 +15,7 @@ use crate::delivery::message::ReturnedDelivery;
 const SHRINK_FACTOR: usize = 8;
 
 /// Returns the batch size to use after a batch of `events` events was rejected.
-pub(crate) fn smaller(events: usize) -> usize {
+pub(crate) fn reduced_batch_size(events: usize) -> usize {
     (events / SHRINK_FACTOR).max(1)
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct SentBatch<'a> {
 /// A reply, split by delivery.
 pub(crate) struct SplitReply<'a> {
     /// The deliveries that the reply applies to, each with its own part of the reply.
-    pub(crate) own: Vec<(&'a DueDelivery, SendResult)>,
+    pub(crate) attributed: Vec<(&'a DueDelivery, SendResult)>,
     /// Deliveries that failed only because of another event.
     pub(crate) returned: Vec<ReturnedDelivery>,
 }
@@ -44,45 +44,46 @@ impl<'a> SentBatch<'a> {
     /// Splits a batch's reply into one result per delivery.
     ///
     /// An unknown error code usually means a problem with the receiving server, so it counts as a failure of every
-    /// delivery. If the same failure has occurred before (`repeats` is true), one bad event is the suspected cause
+    /// delivery. If the same failure has occurred before (`is_repeated` is true), one bad event is the suspected cause
     /// instead, and the deliveries are requeued in smaller batches.
-    pub(crate) fn split(
+    pub(crate) fn split_reply(
         &self,
         reply: &SendResult,
-        repeats: bool,
+        is_repeated: bool,
         classify: impl Fn(&SendResult) -> Outcome,
     ) -> SplitReply<'a> {
-        let (mut own, mut others) = (Vec::new(), Vec::new());
-        for (place, due) in self.sent.iter().enumerate() {
-            let own_reply = reply.for_event(place);
+        let (mut attributed, mut others) = (Vec::new(), Vec::new());
+        for (index, due) in self.sent.iter().enumerate() {
+            let own_reply = reply.for_event(index);
             match classify(&own_reply) {
                 Outcome::Failed(failure)
                     if self.sent.len() > 1
                         && (may_be_caused_by_another(&failure, !reply.events.is_empty())
-                            || (repeats && is_unknown_code(&own_reply, &failure))) =>
+                            || (is_repeated && is_unknown_code(&own_reply, &failure))) =>
                 {
                     others.push((*due, own_reply, failure));
                 }
-                Outcome::Failed(_) | Outcome::Delivered => own.push((*due, own_reply)),
+                Outcome::Failed(_) | Outcome::Delivered => attributed.push((*due, own_reply)),
             }
         }
         // If the reply identifies the rejected event, there is no need to search for it with smaller batches.
-        let batch_max = match own.is_empty() {
-            true => smaller(self.sent.len()),
+        let batch_max = match attributed.is_empty() {
+            true => reduced_batch_size(self.sent.len()),
             false => others.len(),
         };
-        let own_first = own.first().map(|(due, _)| *due);
-        let first = own_first.or(others.first().map(|(due, ..)| *due));
+        let first_attributed = attributed.first().map(|(due, _)| *due);
+        let first = first_attributed.or(others.first().map(|(due, ..)| *due));
         let returned = others.into_iter().map(|(due, own_reply, failure)| {
-            let tells = own_first.is_none() && first.is_some_and(|first| first.event.id == due.event.id);
-            let refusal = BatchRejection {
+            let stores_response =
+                first_attributed.is_none() && first.is_some_and(|first| first.event.id == due.event.id);
+            let rejection = BatchRejection {
                 first: first.unwrap_or(due).event.id.seq,
                 destination_index: first.unwrap_or(due).delivery.destination_index,
                 start: self.start,
                 duration: self.took,
-                events: self.events(),
+                events: self.event_count(),
                 failure,
-                observed: if tells {
+                observed: if stores_response {
                     own_reply.observed
                 } else {
                     Observed::default()
@@ -91,13 +92,13 @@ impl<'a> SentBatch<'a> {
             ReturnedDelivery {
                 seq: due.event.id.seq,
                 batch_max: Some(batch_max),
-                refusal: Some(refusal),
+                rejection: Some(rejection),
                 behind: None,
             }
         });
         SplitReply {
             returned: returned.collect(),
-            own,
+            attributed,
         }
     }
 
@@ -113,18 +114,18 @@ impl<'a> SentBatch<'a> {
             destination_index: first.destination_index.unwrap_or_default(),
             run: first.run,
             number: first.number,
-            events: self.events(),
+            events: self.event_count(),
             bytes: sizes.map(u64::from).sum(),
         };
-        for (place, attempt) in attempts.iter_mut().enumerate() {
+        for (index, attempt) in attempts.iter_mut().enumerate() {
             attempt.exchange = Some(exchange);
-            if place > 0 {
+            if index > 0 {
                 (attempt.observed.excerpt, attempt.observed.excerpt_cut) = (Bytes::new(), false);
             }
         }
     }
 
-    fn events(&self) -> u32 {
+    fn event_count(&self) -> u32 {
         u32::try_from(self.sent.len()).unwrap_or(u32::MAX)
     }
 }
@@ -153,7 +154,7 @@ mod tests {
 
     use super::*;
 
-    fn due(index: u64) -> DueDelivery {
+    fn due_delivery(index: u64) -> DueDelivery {
         DueDelivery {
             delivery: Delivery {
                 destination_index: 0,
@@ -221,7 +222,7 @@ mod tests {
     }
 
     /// Classifies a reply for these tests. A few codes have their own cause, and all others are permanent failures.
-    fn classify(reply: &SendResult) -> Outcome {
+    fn classify_reply(reply: &SendResult) -> Outcome {
         let cause = match &reply.fault {
             None => return Outcome::Delivered,
             Some(SendFault::EventCode(code)) if code == "stopped" => Cause::FailedWithBatch,
@@ -245,62 +246,62 @@ mod tests {
 
     /// Describes a requeued delivery with four values: its event, the size of its next batch, the event whose record
     /// stores the receiver's response, and whether those two events are the same.
-    type Again = (u64, usize, u64, bool);
+    type RequeueSummary = (u64, usize, u64, bool);
 
-    fn split(count: u64, reply: &SendResult, repeats: bool) -> (Vec<u64>, Vec<Again>) {
-        let due: Vec<DueDelivery> = (1..=count).map(due).collect();
-        let batch_max = SentBatch {
+    fn split_batch(count: u64, reply: &SendResult, is_repeated: bool) -> (Vec<u64>, Vec<RequeueSummary>) {
+        let due: Vec<DueDelivery> = (1..=count).map(due_delivery).collect();
+        let batch = SentBatch {
             sent: due.iter().collect(),
             start: Timestamp(5),
             took: Span(7),
         };
-        let split = batch_max.split(reply, repeats, classify);
-        let own = split.own.iter().map(|(due, _)| due.event.id.seq.index);
+        let split = batch.split_reply(reply, is_repeated, classify_reply);
+        let attributed = split.attributed.iter().map(|(due, _)| due.event.id.seq.index);
         let returned = split.returned.iter().map(|returned| {
-            let refused = returned.refusal.as_ref().unwrap();
-            let tells = !refused.observed.detail.is_empty();
+            let rejected = returned.rejection.as_ref().unwrap();
+            let stores_response = !rejected.observed.detail.is_empty();
             (
                 returned.seq.index,
                 returned.batch_max.unwrap(),
-                refused.first.index,
-                tells,
+                rejected.first.index,
+                stores_response,
             )
         });
-        (own.collect(), returned.collect())
+        (attributed.collect(), returned.collect())
     }
 
     #[test]
-    fn where_nobody_says_which_one_is_refused_all_go_again_in_smaller_batches() {
-        let refused = SendResult::from_fault(SendFault::Code("27".to_owned()), "cannot parse");
+    fn unattributed_rejection_shrinks_batch() {
+        let rejected = SendResult::from_fault(SendFault::Code("27".to_owned()), "cannot parse");
 
-        let (own, returned) = split(16, &refused, false);
+        let (attributed, returned) = split_batch(16, &rejected, false);
 
-        assert_eq!((own.len(), returned.len()), (0, 16));
+        assert_eq!((attributed.len(), returned.len()), (0, 16));
         assert_eq!(returned[..2], [(1, 2, 1, true), (2, 2, 1, false)]);
         assert_eq!(
-            split(1, &refused, false),
+            split_batch(1, &rejected, false),
             (vec![1], vec![]),
             "alone, it is the one"
         );
     }
 
     #[test]
-    fn only_an_unknown_code_that_repeats_splits_a_batch() {
+    fn unknown_code_splits_batch_only_on_repeat() {
         let unknown = SendResult::from_fault(SendFault::Code("unknown".to_owned()), "");
-        let returned = |reply: &SendResult, repeats| split(16, reply, repeats).1.len();
+        let returned = |reply: &SendResult, is_repeated| split_batch(16, reply, is_repeated).1.len();
 
         assert_eq!((returned(&unknown, false), returned(&unknown, true)), (0, 16));
         assert_eq!(returned(&SendResult::from_fault(SendFault::Crashed, ""), true), 0);
-        assert_eq!(split(1, &unknown, true), (vec![1], vec![]));
+        assert_eq!(split_batch(1, &unknown, true), (vec![1], vec![]));
     }
 
     #[test]
-    fn where_the_answer_tells_them_apart_each_has_its_own_result() {
+    fn per_event_replies_get_separate_results() {
         let own_reply = |code: Option<&str>| EventSendResult {
             fault: code.map(|code| SendFault::EventCode(code.to_owned())),
             detail: code.unwrap_or_default().to_owned(),
         };
-        let answer = SendResult {
+        let response = SendResult {
             events: vec![
                 own_reply(None),
                 own_reply(Some("invalid")),
@@ -310,9 +311,9 @@ mod tests {
             ..SendResult::default()
         };
 
-        let (own, returned) = split(4, &answer, false);
+        let (attributed, returned) = split_batch(4, &response, false);
 
-        assert_eq!(own, [1, 2]);
+        assert_eq!(attributed, [1, 2]);
         assert_eq!(returned, [(3, 2, 1, false), (4, 2, 1, false)]);
     }
 }

@@ -13,13 +13,13 @@ use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{EventSeq, NodeId};
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::delivery::backlog::{Gathered, Row};
-use crate::delivery::inspect::{Inspection, inspect};
-use crate::delivery::queue::Queue;
+use crate::delivery::backlog::{PartialBatch, ScheduleRow};
+use crate::delivery::inspect::{DueRowStatus, inspect_due_row};
+use crate::delivery::queue::DeliveryQueue;
 use crate::delivery::verdict;
 
 /// How often the delivery loop checks whether a waiting batch has become full.
-const RECHECK: Span = Span::from_secs(1);
+const RECHECK_INTERVAL: Span = Span::from_secs(1);
 /// The number of payload bytes in a batch that count as one of the node's concurrency slots. A larger batch occupies
 /// proportionally more slots. The value is the size of a typical large event.
 const SLOT_BYTES: usize = 256 * 1024;
@@ -31,19 +31,19 @@ const ATTEMPTS_WITH_FOLLOWERS: u32 = 2;
 /// The deliveries of one batch.
 pub(crate) struct DueBatch {
     /// The rows of the deliveries that are due.
-    pub(crate) rows: Vec<Row>,
+    pub(crate) rows: Vec<ScheduleRow>,
     /// The deliveries that are not due yet, but are sent in this batch after a due delivery with the same ordering key.
     pub(crate) followers: Vec<EventSeq>,
     /// All deliveries. Those with the same ordering key are in order.
     pub(crate) due: Vec<DueDelivery>,
     /// The first row that was skipped because its event type differs from that of the batch.
-    pub(crate) skipped: Option<Row>,
+    pub(crate) skipped: Option<ScheduleRow>,
     bytes: usize,
 }
 
 impl DueBatch {
     /// Returns how many of the node's concurrency slots the batch occupies.
-    pub(crate) fn slots(&self) -> usize {
+    pub(crate) fn slot_count(&self) -> usize {
         match self.due.len() {
             1 => 1,
             _ => (self.bytes / SLOT_BYTES).max(1),
@@ -52,19 +52,23 @@ impl DueBatch {
 }
 
 /// Collects one batch of a destination.
-pub(crate) struct Collector<'a> {
+pub(crate) struct BatchCollector<'a> {
     pub(crate) view: &'a dyn StoreReader,
-    pub(crate) queue: &'a mut Queue,
+    pub(crate) queue: &'a mut DeliveryQueue,
     pub(crate) node: NodeId,
     pub(crate) key: QueueKey,
     pub(crate) limits: BatchLimits,
     pub(crate) now: Timestamp,
 }
 
-impl Collector<'_> {
+impl BatchCollector<'_> {
     /// Returns the batch that starts with the due delivery `first`, or `None` if the batch must wait for more
     /// deliveries.
-    pub(crate) fn collect(mut self, row: Row, first: DueDelivery) -> Result<Option<DueBatch>, StoreError> {
+    pub(crate) fn collect(
+        mut self,
+        row: ScheduleRow,
+        first: DueDelivery,
+    ) -> Result<Option<DueBatch>, StoreError> {
         let mut batch = DueBatch {
             rows: vec![row],
             followers: Vec::new(),
@@ -77,7 +81,10 @@ impl Collector<'_> {
             return Ok(Some(batch));
         }
         let rows = query::due::list_after(self.view, self.key, row, self.now, events_max)?;
-        if rows.len() < events_max && events_max == self.limits.events_max && self.waits(row, &rows)? {
+        if rows.len() < events_max
+            && events_max == self.limits.events_max
+            && self.delay_if_not_full(row, &rows)?
+        {
             return Ok(None);
         }
         for row in rows.into_iter().skip(1) {
@@ -88,18 +95,23 @@ impl Collector<'_> {
             if self.queue.is_started(self.key, row) {
                 continue;
             }
-            let Inspection::Due(due, _) = inspect(self.view, self.node, self.key, row, self.now)? else {
+            let DueRowStatus::Due(due, _) = inspect_due_row(self.view, self.node, self.key, row, self.now)?
+            else {
                 continue;
             };
             if self.has_other_type(&batch, &due) {
                 batch.skipped.get_or_insert(row);
-            } else if self.add(&mut batch, *due) {
+            } else if self.try_add(&mut batch, *due) {
                 batch.rows.push(row);
             } else {
                 return Ok(Some(batch));
             }
         }
-        let groups: Vec<_> = batch.due.iter().filter_map(|due| self.group_of(due)).collect();
+        let groups: Vec<_> = batch
+            .due
+            .iter()
+            .filter_map(|due| self.ordering_group(due))
+            .collect();
         for (group, head) in groups {
             self.add_followers(&mut batch, group, head, &mut events_max)?;
         }
@@ -135,15 +147,15 @@ impl Collector<'_> {
             let Some(mut due) = query::due::load_for_dispatch(self.view, self.key, seq)? else {
                 break;
             };
-            let waits = due.delivery.state == DeliveryState::Scheduled { due: NEVER };
-            if !waits || due.delivery.first_due > self.now || self.has_other_type(batch, &due) {
+            let is_waiting = due.delivery.state == DeliveryState::Scheduled { due: NEVER };
+            if !is_waiting || due.delivery.first_due > self.now || self.has_other_type(batch, &due) {
                 break;
             }
             // This delivery is sent before it is due, so its retry window has not started. Set the window's start here,
             // in the same way that the state machine does when a delivery becomes due.
             due.delivery.first_due = self.now;
             due.delivery.held_before = due.destination.total_held_time(self.now);
-            if !self.add(batch, due) {
+            if !self.try_add(batch, due) {
                 break;
             }
             batch.followers.push(seq);
@@ -153,7 +165,7 @@ impl Collector<'_> {
     }
 
     /// Adds a delivery, unless that would exceed the batch's size limit.
-    fn add(&self, batch: &mut DueBatch, due: DueDelivery) -> bool {
+    fn try_add(&self, batch: &mut DueBatch, due: DueDelivery) -> bool {
         let bytes = batch.bytes.saturating_add(payload_bytes(&due));
         let fits = bytes <= self.limits.bytes_max;
         if fits {
@@ -165,78 +177,88 @@ impl Collector<'_> {
 
     /// Delays the batch so that more deliveries can join it, unless the batch is full or one of its events has waited
     /// long enough. Returns whether the batch was delayed.
-    fn waits(&mut self, first: Row, rows: &[Row]) -> Result<bool, StoreError> {
+    fn delay_if_not_full(&mut self, first: ScheduleRow, rows: &[ScheduleRow]) -> Result<bool, StoreError> {
         let until = first.0.plus(Span::from_duration(self.limits.wait));
         if until <= self.now {
             return Ok(false);
         }
-        let before = self.queue.take_gathered(self.key, first);
-        let gathered = self.gather(before.unwrap_or_else(|| Gathered::at(first, until)), rows)?;
-        let is_full = rows.len() + gathered.followers >= self.limits.events_max
-            || gathered.bytes >= self.limits.bytes_max;
-        if is_full || gathered.until <= self.now {
+        let before = self.queue.take_partial_batch(self.key, first);
+        let partial_batch =
+            self.add_new_arrivals(before.unwrap_or_else(|| PartialBatch::new(first, until)), rows)?;
+        let is_full = rows.len() + partial_batch.followers >= self.limits.events_max
+            || partial_batch.bytes >= self.limits.bytes_max;
+        if is_full || partial_batch.until <= self.now {
             return Ok(false);
         }
-        let until = gathered.until.min(self.now.plus(RECHECK));
-        self.queue.wait_for_batch(self.key, gathered, until, self.now);
+        let until = partial_batch.until.min(self.now.plus(RECHECK_INTERVAL));
+        self.queue
+            .wait_for_batch(self.key, partial_batch, until, self.now);
         Ok(true)
     }
 
     /// Adds the deliveries that arrived since the last check, so that each event is read only once while its batch
     /// waits.
-    fn gather(&self, mut gathered: Gathered, rows: &[Row]) -> Result<Gathered, StoreError> {
+    fn add_new_arrivals(
+        &self,
+        mut partial_batch: PartialBatch,
+        rows: &[ScheduleRow],
+    ) -> Result<PartialBatch, StoreError> {
         for row in rows {
-            if gathered.last >= Some(*row) {
+            if partial_batch.last >= Some(*row) {
                 continue;
             }
-            gathered.last = Some(*row);
+            partial_batch.last = Some(*row);
             let Some(due) = query::due::load_for_dispatch(self.view, self.key, row.1)? else {
                 continue;
             };
-            self.count(&mut gathered, &due);
-            gathered.groups.extend(self.group_of(&due));
+            self.account_for_event(&mut partial_batch, &due);
+            partial_batch.groups.extend(self.ordering_group(&due));
         }
-        let mut groups = std::mem::take(&mut gathered.groups);
+        let mut groups = std::mem::take(&mut partial_batch.groups);
         for (group, last) in &mut groups {
-            if gathered.until <= self.now {
+            if partial_batch.until <= self.now {
                 break;
             }
-            let room = self.limits.events_max.saturating_sub(gathered.followers);
-            for seq in query::due::group_members(self.view, self.key, *group, Some(*last), room)? {
+            let capacity = self.limits.events_max.saturating_sub(partial_batch.followers);
+            for seq in query::due::group_members(self.view, self.key, *group, Some(*last), capacity)? {
                 if let Some(due) = query::due::load_for_dispatch(self.view, self.key, seq)? {
-                    self.count(&mut gathered, &due);
+                    self.account_for_event(&mut partial_batch, &due);
                 }
-                gathered.followers += 1;
+                partial_batch.followers += 1;
                 *last = seq;
             }
         }
-        Ok(Gathered { groups, ..gathered })
+        Ok(PartialBatch {
+            groups,
+            ..partial_batch
+        })
     }
 
     /// Adds an event's size to a waiting batch. If the event must be sent before the batch's deadline, moves the
     /// deadline earlier.
-    fn count(&self, gathered: &mut Gathered, due: &DueDelivery) {
-        gathered.bytes = gathered.bytes.saturating_add(payload_bytes(due));
+    fn account_for_event(&self, partial_batch: &mut PartialBatch, due: &DueDelivery) {
+        partial_batch.bytes = partial_batch.bytes.saturating_add(payload_bytes(due));
         let (accepted, details) = (due.event.accepted, &due.event.new.details);
         // A delivery with an ordering key becomes due only after its predecessor. Its wait for a batch is nevertheless
         // measured from when the event was accepted, or from its `deliver_at`.
         if due.delivery.order_group.is_some() {
             let since = details.deliver_at.unwrap_or(accepted).max(accepted);
             let until = since.plus(Span::from_duration(self.limits.wait));
-            gathered.until = gathered.until.min(until);
+            partial_batch.until = partial_batch.until.min(until);
         }
         // Wait at most half of the time until the event expires, so that the other half remains for attempts.
-        if let Some(expiry) = verdict::expiry(due) {
+        if let Some(expiry) = verdict::event_expiry(due) {
             let half = Span(expiry.since(self.now).0 / 2);
-            gathered.until = gathered.until.min(self.now.plus(half));
+            partial_batch.until = partial_batch.until.min(self.now.plus(half));
         }
     }
 
     /// Returns the ordering group and the event's sequence number for a due delivery. Returns `None` unless later
     /// deliveries with the same ordering key may share its batch.
-    fn group_of(&self, due: &DueDelivery) -> Option<(u64, EventSeq)> {
-        let leads = self.limits.keeps_order && due.delivery.attempts_made < ATTEMPTS_WITH_FOLLOWERS;
-        let group = due.delivery.order_group.filter(|_| leads)?;
+    fn ordering_group(&self, due: &DueDelivery) -> Option<(u64, EventSeq)> {
+        let allows_followers =
+            self.limits.keeps_order && due.delivery.attempts_made < ATTEMPTS_WITH_FOLLOWERS;
+        let group = due.delivery.order_group.filter(|_| allows_followers)?;
         Some((group, due.event.id.seq))
     }
 

@@ -23,17 +23,17 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tracing::{debug, error};
 
 use crate::convert;
-use crate::delivery::attempt::Job;
-use crate::delivery::backlog::Row;
-use crate::delivery::batching::Collector;
-use crate::delivery::inspect::{Inspection, inspect};
-use crate::delivery::launch::Launcher;
-use crate::delivery::link_cache::{LinkCache, Opened};
+use crate::delivery::attempt::AttemptBatch;
+use crate::delivery::backlog::ScheduleRow;
+use crate::delivery::batching::BatchCollector;
+use crate::delivery::circuit_breaker::PacingLimits;
+use crate::delivery::inspect::{DueRowStatus, inspect_due_row};
+use crate::delivery::launch::AttemptLauncher;
+use crate::delivery::link_cache::{LinkCache, OpenLinkResult};
 use crate::delivery::load::{LoadMeter, ThreadTimes};
-use crate::delivery::message::{Message, Shutdown};
+use crate::delivery::message::{LoopMessage, ShutdownDeadlines};
 use crate::delivery::owned_shards::OwnedShards;
-use crate::delivery::pace::PaceLimits;
-use crate::delivery::queue::{Queue, Step};
+use crate::delivery::queue::{DeliveryQueue, QueueStep};
 use crate::delivery::verdict;
 use crate::metrics::{ATTEMPTS_IN_FLIGHT, OLDEST_PENDING_AGE_SECONDS, PENDING, SHARDS_OWNED, UNRECORDED};
 
@@ -49,34 +49,34 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The loop's state.
 pub(crate) struct DeliveryLoop {
-    launcher: Launcher,
+    launcher: AttemptLauncher,
     links: LinkCache,
     hints: HintStream,
-    messages: UnboundedReceiver<Message>,
-    queue: Queue,
+    messages: UnboundedReceiver<LoopMessage>,
+    queue: DeliveryQueue,
     owned: OwnedShards,
     // Set when the node starts to shut down.
-    shutdown: Option<Shutdown>,
+    shutdown: Option<ShutdownDeadlines>,
     reported_at: Instant,
     load: LoadMeter,
     // When the loop last woke up after having nothing to start.
     idle_at: Instant,
-    hurries: bool,
+    is_urgent: bool,
     // Whether the cluster has reached data format 3. The format never decreases, so it is not checked again once this
     // is true.
     records_version: bool,
 }
 
-fn limits_of(spec: &DestinationSpec) -> PaceLimits {
-    PaceLimits {
-        rate: convert::destination::rate_limit(spec),
+fn pace_limits(spec: &DestinationSpec) -> PacingLimits {
+    PacingLimits {
+        rate: convert::destination::effective_rate_limit(spec),
         longest_delay: spec.retry.longest_delay(),
     }
 }
 
 /// The work that remains after a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Remaining {
+enum RemainingWork {
     /// More steps can be taken immediately.
     More,
     /// There is nothing to do before this due time, unless a message arrives.
@@ -87,10 +87,10 @@ enum Remaining {
 
 impl DeliveryLoop {
     pub(crate) fn new(
-        launcher: Launcher,
+        launcher: AttemptLauncher,
         links: LinkCache,
-        messages: UnboundedReceiver<Message>,
-        queue: Queue,
+        messages: UnboundedReceiver<LoopMessage>,
+        queue: DeliveryQueue,
     ) -> Self {
         Self {
             // Order: subscribe to hints before the first read, so that no change is missed.
@@ -104,7 +104,7 @@ impl DeliveryLoop {
             reported_at: Instant::now(),
             load: LoadMeter::default(),
             idle_at: Instant::now(),
-            hurries: false,
+            is_urgent: false,
             records_version: false,
         }
     }
@@ -120,27 +120,27 @@ impl DeliveryLoop {
                 self.on_message(event);
             }
             let view = self.replica().view();
-            let left = self.round(&view)?;
-            self.hurry_recorder();
+            let remaining = self.run_round(&view)?;
+            self.update_recorder_urgency();
             // Report the fence, which promises that no attempt will start on a state older than the fence. The promise
             // holds for two reasons. Later rounds use views at least as new as this one, and `fence_tracker` keeps the
             // fence low enough for attempts that are scheduled but have not started.
             self.replica()
-                .report_fence(self.launcher.fence_tracker.fence(view.applied()));
-            self.report(&view)?;
+                .report_fence(self.launcher.fence_tracker.current_fence(view.applied()));
+            self.report_load(&view)?;
             drop(view);
             if self.is_done() {
                 // This node will start no more attempts, so report the highest possible fence.
                 self.replica().report_fence(LogIndex(u64::MAX));
                 return Ok(());
             }
-            let wait = match left {
-                Remaining::More => {
+            let wait = match remaining {
+                RemainingWork::More => {
                     tokio::task::yield_now().await;
                     continue;
                 }
-                Remaining::UntilDue(due) => due.since(self.state_now()).as_duration().min(TICK),
-                Remaining::Nothing => TICK,
+                RemainingWork::UntilDue(due) => due.since(self.state_now()).as_duration().min(TICK),
+                RemainingWork::Nothing => TICK,
             };
             tokio::select! {
                 () = self.hints.wait() => {}
@@ -153,23 +153,24 @@ impl DeliveryLoop {
 
     /// Tells the recorder to record attempts immediately while something is waiting for those records: the release of a
     /// shard, the shutdown, or the start of new attempts.
-    fn hurry_recorder(&mut self) {
-        let hurries = self.shutdown.is_some() || self.owned.has_leaving() || self.queue.waits_for_recorder();
-        if std::mem::replace(&mut self.hurries, hurries) != hurries {
-            self.launcher.recorder.hurry(hurries);
+    fn update_recorder_urgency(&mut self) {
+        let is_urgent =
+            self.shutdown.is_some() || self.owned.has_leaving() || self.queue.is_blocked_on_recorder();
+        if std::mem::replace(&mut self.is_urgent, is_urgent) != is_urgent {
+            self.launcher.recorder.set_urgent(is_urgent);
         }
     }
 
     fn on_notice(&mut self, notice: HintEvent) {
         match notice {
             HintEvent::Hint(Hint::Due { queue, due, only }) => match only {
-                Some(seq) => self.queue.note_row(queue, (due, seq)),
-                None => self.queue.note_due(queue, due),
+                Some(seq) => self.queue.add_due_row(queue, (due, seq)),
+                None => self.queue.mark_due(queue, due),
             },
             HintEvent::Hint(Hint::Health { .. }) => {}
             HintEvent::Hint(Hint::Destination { queue }) => self.queue.resume(queue),
             HintEvent::Hint(Hint::Shard(shard)) => {
-                self.owned.note(shard);
+                self.owned.mark_changed(shard);
             }
             HintEvent::Missed => {
                 debug!("missed some notifications of state changes; rescanning all queues");
@@ -178,10 +179,10 @@ impl DeliveryLoop {
         }
     }
 
-    fn on_message(&mut self, event: Message) {
+    fn on_message(&mut self, event: LoopMessage) {
         let now = self.state_now();
         match event {
-            Message::Ended {
+            LoopMessage::RequestEnded {
                 queue,
                 slots,
                 result,
@@ -191,19 +192,19 @@ impl DeliveryLoop {
                 at,
             } => {
                 timing.overhead += at.elapsed();
-                self.load.add(queue.shard, delivered, timing);
-                self.queue.ended(queue, slots, result, now);
+                self.load.record_request(queue.shard, delivered, timing);
+                self.queue.finish_request(queue, slots, result, now);
                 for delivery in returned {
-                    self.queue.returned(queue, delivery);
+                    self.queue.requeue(queue, delivery);
                 }
             }
-            Message::Recorded(recorded) => {
+            LoopMessage::Recorded(recorded) => {
                 for (queue, seq) in recorded {
-                    self.queue.recorded(queue, seq);
+                    self.queue.mark_recorded(queue, seq);
                 }
             }
-            Message::Released => self.owned.released(),
-            Message::Stop(shutdown) => self.shutdown = Some(shutdown),
+            LoopMessage::ShardsReleased => self.owned.on_release_finished(),
+            LoopMessage::Stop(shutdown) => self.shutdown = Some(shutdown),
         }
     }
 
@@ -224,15 +225,15 @@ impl DeliveryLoop {
         self.replica().lease().state_now()
     }
 
-    fn round(&mut self, view: &StateView) -> Result<Remaining, StoreError> {
+    fn run_round(&mut self, view: &StateView) -> Result<RemainingWork, StoreError> {
         let generation = self.replica().lease().store_generation;
-        for (shard, is_owned) in self.owned.observe(&mut self.queue, view, generation)? {
+        for (shard, is_owned) in self.owned.refresh_assignment(&mut self.queue, view, generation)? {
             self.hints.set_wake_for_shard(shard, is_owned);
         }
         let now = self.state_now();
-        let reached = |of: fn(Shutdown) -> Instant| {
+        let reached = |deadline: fn(ShutdownDeadlines) -> Instant| {
             self.shutdown
-                .is_some_and(|shutdown| Instant::now() >= of(shutdown))
+                .is_some_and(|shutdown| Instant::now() >= deadline(shutdown))
         };
         let (drops_shards, quiet) = (
             reached(|shutdown| shutdown.drop_shards_at),
@@ -241,74 +242,74 @@ impl DeliveryLoop {
         self.owned.serve_leaving(&mut self.queue, now, quiet);
         let launcher = &self.launcher;
         let context = (&launcher.attempts, &launcher.context.replica, &launcher.messages);
-        self.owned.release(&self.queue, context);
+        self.owned.propose_release(&self.queue, context);
         if drops_shards {
             self.owned.stop_all(&mut self.queue);
         }
-        self.owned.sweep();
-        self.owned.load(&mut self.queue, view)?;
+        self.owned.schedule_reread();
+        self.owned.load_pending_shards(&mut self.queue, view)?;
         // Use the state's clock as a lower bound for the current time. A newly accepted event is then due even if this
         // node's estimate of the leader's clock is slightly behind.
         let state_clock = query::clock(view)?;
         for _ in 0..ROUND_STEPS {
             let lease = self.replica().lease_at(view.applied());
             if !lease.is_held() {
-                return Ok(Remaining::Nothing);
+                return Ok(RemainingWork::Nothing);
             }
             let now = lease.state_now().max(state_clock);
-            match self.queue.next(now) {
-                None if self.owned.is_loading() => return Ok(Remaining::More),
+            match self.queue.next_step(now) {
+                None if self.owned.is_loading() => return Ok(RemainingWork::More),
                 None => {
                     return Ok(self
                         .queue
                         .next_due()
-                        .map_or(Remaining::Nothing, Remaining::UntilDue));
+                        .map_or(RemainingWork::Nothing, RemainingWork::UntilDue));
                 }
-                Some(Step::Read { queue, from, limit }) => {
+                Some(QueueStep::Read { queue, from, limit }) => {
                     let rows = query::due::list_after(view, queue, from, Timestamp::MAX, limit)?;
-                    self.queue.filled(queue, &rows, limit, now);
+                    self.queue.add_read_rows(queue, &rows, limit, now);
                 }
-                Some(Step::Start { queue, row }) => self.start(view, queue, row, now)?,
+                Some(QueueStep::Start { queue, row }) => self.start_delivery(view, queue, row, now)?,
             }
         }
-        Ok(Remaining::More)
+        Ok(RemainingWork::More)
     }
 
-    fn start(
+    fn start_delivery(
         &mut self,
         view: &StateView,
         queue: QueueKey,
-        row: Row,
+        row: ScheduleRow,
         now: Timestamp,
     ) -> Result<(), StoreError> {
         // The shard is being handed over, and the handover is waiting for a long-running attempt of this destination.
         // Start no more deliveries for the destination, because more attempts would only delay the handover.
-        if self.owned.is_leaving(queue.shard) && self.queue.hangs(queue, now) {
-            self.queue.hold(queue, row);
+        if self.owned.is_leaving(queue.shard) && self.queue.has_slow_attempt(queue, now) {
+            self.queue.hold_destination(queue, row);
             return Ok(());
         }
-        let row = self.chosen(view, queue, row, now)?;
-        match inspect(view, self.launcher.context.node, queue, row, now)? {
-            Inspection::Due(due, epoch) => {
-                let link = match self.links.open(view, queue, &due.destination, now)? {
-                    Opened::Ready(ready) => Ok(ready),
-                    Opened::Invalid(invalid) => Err(invalid),
-                    Opened::Locked(locked) => {
+        let row = self.choose_row(view, queue, row, now)?;
+        match inspect_due_row(view, self.launcher.context.node, queue, row, now)? {
+            DueRowStatus::Due(due, epoch) => {
+                let link = match self.links.get_or_open(view, queue, &due.destination, now)? {
+                    OpenLinkResult::Ready(ready) => Ok(ready),
+                    OpenLinkResult::Invalid(invalid) => Err(invalid),
+                    OpenLinkResult::Locked(locked) => {
                         error!(tenant = %queue.tenant, destination = %due.destination.id, error = %locked,
                             "cannot decrypt the credential on this node; its deliveries are waiting");
                         // Start no deliveries for the destination until it changes or its shard is reloaded, for
                         // example when this node restarts with the missing key.
-                        self.queue.hold(queue, row);
+                        self.queue.hold_destination(queue, row);
                         return Ok(());
                     }
                 };
                 self.records_version = self.records_version || query::format(view)? >= FORMAT_V3;
-                let probes = self.queue.is_probing(queue);
+                let is_probing = self.queue.is_probing(queue);
                 let batch = link
                     .as_ref()
                     .map_or(BatchLimits::SINGLE, |ready| ready.link.batch_limits());
-                let rate = usize::try_from(limits_of(&due.destination.spec).rate).unwrap_or(usize::MAX);
-                let batch = match (probes, rate) {
+                let rate = usize::try_from(pace_limits(&due.destination.spec).rate).unwrap_or(usize::MAX);
+                let batch = match (is_probing, rate) {
                     (true, _) => BatchLimits::SINGLE,
                     (false, 0) => batch,
                     // A batch contains at most as many events as the rate limit allows in one second.
@@ -317,7 +318,7 @@ impl DeliveryLoop {
                         ..batch
                     },
                 };
-                let collector = Collector {
+                let collector = BatchCollector {
                     view,
                     queue: &mut self.queue,
                     node: self.launcher.context.node,
@@ -328,36 +329,40 @@ impl DeliveryLoop {
                 let Some(batch) = collector.collect(row, *due)? else {
                     return Ok(());
                 };
-                let (slots, due) = (batch.slots(), batch.due);
+                let (slots, due) = (batch.slot_count(), batch.due);
                 let spec = due.first().map(|due| &due.destination.spec);
                 // The retry window keeps running while a destination fails. A delivery whose window has ended is
                 // dead-lettered without being sent, so it is exempt from the limits on requests to a failing
                 // destination.
-                let window_over = probes && due.iter().all(|due| verdict::window_is_over(due, now));
+                let retry_window_expired =
+                    is_probing && due.iter().all(|due| verdict::is_retry_window_over(due, now));
                 let concurrency = match spec {
-                    Some(spec) if !probes || window_over => {
-                        usize::try_from(convert::destination::concurrency(spec).max(1)).unwrap_or(1)
+                    Some(spec) if !is_probing || retry_window_expired => {
+                        usize::try_from(convert::destination::effective_concurrency(spec).max(1)).unwrap_or(1)
                     }
                     Some(_) | None => 1,
                 };
-                if let Some(spec) = spec.filter(|_| !window_over) {
-                    self.queue.pace(queue, due.len(), limits_of(spec), now);
+                if let Some(spec) = spec.filter(|_| !retry_window_expired) {
+                    self.queue.record_sent(queue, due.len(), pace_limits(spec), now);
                 }
-                self.queue.started(queue, &batch.rows, concurrency, slots, now);
-                self.queue.followed(queue, &batch.followers, now);
+                self.queue
+                    .mark_started(queue, &batch.rows, concurrency, slots, now);
+                self.queue.mark_followers_started(queue, &batch.followers, now);
                 if let Some(row) = batch.skipped {
-                    self.queue.go_back(queue, row, now);
+                    self.queue.rewind_to(queue, row, now);
                 }
-                let refusals = due.iter().map(|due| due.event.id.seq);
-                let refusals = refusals.map(|seq| (seq, self.queue.refusals(queue, seq)));
-                let job = Job {
+                let rejections = due.iter().map(|due| due.event.id.seq);
+                let rejections = rejections.map(|seq| (seq, self.queue.rejections(queue, seq)));
+                let job = AttemptBatch {
                     queue,
-                    refusals: refusals.filter(|(_, refusals)| !refusals.is_empty()).collect(),
+                    rejections: rejections
+                        .filter(|(_, rejections)| !rejections.is_empty())
+                        .collect(),
                     due,
                     link,
                     epoch,
-                    decided: now,
-                    window_over,
+                    decided_at: now,
+                    retry_window_expired,
                     records_version: self.records_version,
                 };
                 // A delay under a rate limit is intentional, so it does not count as lateness.
@@ -369,23 +374,23 @@ impl DeliveryLoop {
                 self.launcher
                     .launch(job, slots, view.applied(), late, self.idle_at);
             }
-            Inspection::Gone => self.queue.skipped(queue, now),
-            Inspection::Held => self.queue.hold(queue, row),
-            Inspection::NotOurs => self.owned.not_ours(&mut self.queue, queue.shard),
+            DueRowStatus::Gone => self.queue.mark_skipped(queue, now),
+            DueRowStatus::Held => self.queue.hold_destination(queue, row),
+            DueRowStatus::NotOwned => self.owned.drop_unowned(&mut self.queue, queue.shard),
         }
         Ok(())
     }
 
     /// Chooses the delivery to start. This is normally `row`, which has been due the longest. A failing destination is
     /// probed with single events, and every second probe uses a delivery that was never attempted.
-    fn chosen(
+    fn choose_row(
         &mut self,
         view: &StateView,
         queue: QueueKey,
-        row: Row,
+        row: ScheduleRow,
         now: Timestamp,
-    ) -> Result<Row, StoreError> {
-        if !self.queue.probes_untried(queue) {
+    ) -> Result<ScheduleRow, StoreError> {
+        if !self.queue.should_probe_untried(queue) {
             return Ok(row);
         }
         let untried = query::due::newest_untried(view, queue, now, UNTRIED_ROWS)?;
@@ -396,7 +401,7 @@ impl DeliveryLoop {
         Ok(untried.unwrap_or(row))
     }
 
-    fn report(&mut self, view: &StateView) -> Result<(), StoreError> {
+    fn report_load(&mut self, view: &StateView) -> Result<(), StoreError> {
         let elapsed = self.reported_at.elapsed();
         if elapsed < REPORT_INTERVAL {
             return Ok(());
@@ -404,7 +409,7 @@ impl DeliveryLoop {
         self.reported_at = Instant::now();
         let depth = query::counts::scheduled_by_shard(view)?
             .into_iter()
-            .filter(|(shard, _)| self.owned.delivers(*shard))
+            .filter(|(shard, _)| self.owned.is_delivering(*shard))
             .map(|(_, scheduled)| scheduled)
             .sum();
         let age = self
@@ -412,7 +417,7 @@ impl DeliveryLoop {
             .oldest_due()
             .map_or(Duration::ZERO, |due| self.state_now().since(due).as_duration());
         let shards = self.owned.count();
-        let load = Some(self.load.report(elapsed, ThreadTimes::now()));
+        let load = Some(self.load.report(elapsed, ThreadTimes::for_current_thread()));
         self.replica().report_work(PendingWork {
             depth,
             oldest_due_age: age,
@@ -423,7 +428,7 @@ impl DeliveryLoop {
         gauge!(OLDEST_PENDING_AGE_SECONDS).set(age.as_secs_f64());
         gauge!(SHARDS_OWNED).set(shards as f64);
         gauge!(ATTEMPTS_IN_FLIGHT).set(self.queue.in_flight() as f64);
-        gauge!(UNRECORDED).set(self.queue.unrecorded() as f64);
+        gauge!(UNRECORDED).set(self.queue.unrecorded_count() as f64);
         Ok(())
     }
 }

@@ -17,7 +17,7 @@ pub(crate) struct FenceTracker {
 
 impl FenceTracker {
     /// Returns the guard for an attempt that was scheduled on the view at `index`.
-    pub(crate) fn guard(&self, index: LogIndex) -> FenceGuard {
+    pub(crate) fn acquire_guard(&self, index: LogIndex) -> FenceGuard {
         let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
         *pending.entry(index).or_default() += 1;
         FenceGuard {
@@ -26,13 +26,13 @@ impl FenceTracker {
         }
     }
 
-    /// Returns the fence, which is `present` or the oldest index that a guard holds, whichever is lower. From now on,
-    /// the caller must schedule attempts only from views whose index is at least `present`.
-    pub(crate) fn fence(&self, present: LogIndex) -> LogIndex {
+    /// Returns the fence, which is `current` or the oldest index that a guard holds, whichever is lower. From now on,
+    /// the caller must schedule attempts only from views whose index is at least `current`.
+    pub(crate) fn current_fence(&self, current: LogIndex) -> LogIndex {
         let pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
         pending
             .first_key_value()
-            .map_or(present, |(oldest, _)| present.min(*oldest))
+            .map_or(current, |(oldest, _)| current.min(*oldest))
     }
 }
 
@@ -47,7 +47,7 @@ pub(crate) struct FenceGuard {
 impl FenceGuard {
     /// Lets the fence advance while a slow operation runs. Afterwards, the caller must check on a new view that the
     /// attempt may still start.
-    pub(crate) async fn released_during<T>(self, slow: impl Future<Output = T>) -> (Self, T) {
+    pub(crate) async fn release_during<T>(self, slow: impl Future<Output = T>) -> (Self, T) {
         let (tracker, index) = (
             FenceTracker {
                 pending: Arc::clone(&self.pending),
@@ -56,7 +56,7 @@ impl FenceGuard {
         );
         drop(self);
         let result = slow.await;
-        (tracker.guard(index), result)
+        (tracker.acquire_guard(index), result)
     }
 
     /// The log index of the view of the state from which the attempt was scheduled.
@@ -82,20 +82,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_fence_waits_for_what_was_decided_and_has_not_begun() {
+    fn fence_waits_for_unstarted_attempts() {
         let tracker = FenceTracker::default();
         let (first, second, same) = (
-            tracker.guard(LogIndex(5)),
-            tracker.guard(LogIndex(7)),
-            tracker.guard(LogIndex(7)),
+            tracker.acquire_guard(LogIndex(5)),
+            tracker.acquire_guard(LogIndex(7)),
+            tracker.acquire_guard(LogIndex(7)),
         );
 
-        assert_eq!(tracker.fence(LogIndex(9)), LogIndex(5));
+        assert_eq!(tracker.current_fence(LogIndex(9)), LogIndex(5));
         drop(first);
-        assert_eq!(tracker.fence(LogIndex(9)), LogIndex(7));
+        assert_eq!(tracker.current_fence(LogIndex(9)), LogIndex(7));
         drop(second);
-        assert_eq!(tracker.fence(LogIndex(9)), LogIndex(7));
+        assert_eq!(tracker.current_fence(LogIndex(9)), LogIndex(7));
         drop(same);
-        assert_eq!(tracker.fence(LogIndex(9)), LogIndex(9));
+        assert_eq!(tracker.current_fence(LogIndex(9)), LogIndex(9));
     }
 }

@@ -10,11 +10,11 @@ use pushrail_model::ids::{Epoch, NodeId};
 use pushrail_model::time::Timestamp;
 use pushrail_raft::faulty::{self, InjectedBug};
 
-use crate::delivery::backlog::Row;
+use crate::delivery::backlog::ScheduleRow;
 
 /// The result of checking a row against the state.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Inspection {
+pub(crate) enum DueRowStatus {
     /// The delivery can start under this epoch.
     Due(Box<DueDelivery>, Epoch),
     /// The delivery has ended or was rescheduled, so there is nothing to start.
@@ -22,42 +22,42 @@ pub(crate) enum Inspection {
     /// The destination is paused or disabled.
     Held,
     /// Another node owns the shard.
-    NotOurs,
+    NotOwned,
 }
 
 /// Checks whether this node can start the delivery of a row now.
-pub(crate) fn inspect(
+pub(crate) fn inspect_due_row(
     view: &dyn StoreReader,
     node: NodeId,
     queue: QueueKey,
-    row: Row,
+    row: ScheduleRow,
     now: Timestamp,
-) -> Result<Inspection, StoreError> {
+) -> Result<DueRowStatus, StoreError> {
     // A shard that is being handed over belongs to this node until the node releases it. `owned_shards` decides which
     // of its deliveries still start.
     let ownership =
         query::assignment::for_shard(view, queue.shard)?.filter(|ownership| ownership.owner == node);
     let Some(ownership) = ownership else {
-        return Ok(Inspection::NotOurs);
+        return Ok(DueRowStatus::NotOwned);
     };
     let Some(due) = query::due::load_for_dispatch(view, queue, row.1)? else {
-        return Ok(Inspection::Gone);
+        return Ok(DueRowStatus::Gone);
     };
     if due.destination.state.is_on_hold() && !faulty::is_enabled(InjectedBug::IgnorePause) {
-        return Ok(Inspection::Held);
+        return Ok(DueRowStatus::Held);
     }
     // If the delivery was rescheduled, this row is outdated. The queue reads the delivery's new row when it becomes
     // due.
     match due.delivery.state {
         DeliveryState::Scheduled { due: at } if at <= now => {
-            Ok(Inspection::Due(Box::new(due), ownership.epoch))
+            Ok(DueRowStatus::Due(Box::new(due), ownership.epoch))
         }
         DeliveryState::Scheduled { .. }
         | DeliveryState::Delivered { .. }
         | DeliveryState::Dead { .. }
         | DeliveryState::Expired { .. }
         | DeliveryState::Discarded { .. }
-        | DeliveryState::Cancelled { .. } => Ok(Inspection::Gone),
+        | DeliveryState::Cancelled { .. } => Ok(DueRowStatus::Gone),
     }
 }
 

@@ -14,72 +14,72 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio_util::sync::CancellationToken;
 
-use crate::delivery::attempt::{self, AttemptContext, Job};
+use crate::delivery::attempt::{self, AttemptBatch, AttemptContext};
+use crate::delivery::circuit_breaker::ExchangeResult;
 use crate::delivery::fence::FenceTracker;
-use crate::delivery::load::Timing;
-use crate::delivery::message::{Message, ReturnedDelivery};
-use crate::delivery::pace::ExchangeResult;
+use crate::delivery::load::RequestTiming;
+use crate::delivery::message::{LoopMessage, ReturnedDelivery};
 use crate::delivery::recorder::{CompletedAttempt, RecorderHandle};
 
 /// The shared handles that are needed to send a request to a destination and record its attempts.
-pub(crate) struct Launcher {
+pub(crate) struct AttemptLauncher {
     pub(crate) context: Arc<AttemptContext>,
     pub(crate) attempts: Handle,
     pub(crate) cancel: CancellationToken,
     pub(crate) recorder: RecorderHandle,
-    pub(crate) messages: UnboundedSender<Message>,
+    pub(crate) messages: UnboundedSender<LoopMessage>,
     pub(crate) fence_tracker: FenceTracker,
 }
 
-impl Launcher {
+impl AttemptLauncher {
     /// Spawns a task that sends one request.
     ///
-    /// - `decided_on` is the log index of the view from which the request was scheduled.
+    /// - `view_index` is the log index of the view from which the request was scheduled.
     /// - `slots` is the number of the node's concurrency slots that the request uses.
     /// - `late` is how long the request's first delivery has been due.
-    /// - Any delay after `possible_since` counts as time spent waiting for this node's threads.
+    /// - Any delay after `startable_since` counts as time spent waiting for this node's threads.
     pub(crate) fn launch(
         &self,
-        job: Job,
+        job: AttemptBatch,
         slots: usize,
-        decided_on: LogIndex,
+        view_index: LogIndex,
         late: Duration,
-        possible_since: Instant,
+        startable_since: Instant,
     ) {
-        let fence_guard = self.fence_tracker.guard(decided_on);
+        let fence_guard = self.fence_tracker.acquire_guard(view_index);
         let queue = job.queue;
-        let mut guard = EndGuard {
+        let mut guard = RequestEndGuard {
             messages: self.messages.clone(),
             queue,
             slots,
             result: ExchangeResult::Unknown,
             returned: Vec::new(),
             delivered: 0,
-            timing: Timing {
+            timing: RequestTiming {
                 late,
-                ..Timing::default()
+                ..RequestTiming::default()
             },
         };
         let is_ordered = job.due.iter().any(|due| due.delivery.order_group.is_some());
-        let kind = job.kind().map_or("unknown", |adapter| adapter.spec().kind);
+        let kind = job.adapter().map_or("unknown", |adapter| adapter.spec().kind);
         let context = Arc::clone(&self.context);
         let recorder = self.recorder.clone();
         let cancel = self.cancel.clone();
         self.attempts.spawn(async move {
-            let began = Instant::now();
-            guard.timing.overhead = began.saturating_duration_since(possible_since);
+            let started_at = Instant::now();
+            guard.timing.overhead = started_at.saturating_duration_since(startable_since);
             tokio::select! {
-                (attempts, returned) = attempt::make(&context, job, fence_guard) => {
+                (attempts, returned) = attempt::run_attempts(&context, job, fence_guard) => {
                     guard.returned = returned;
-                    guard.result = result_of(&attempts);
+                    guard.result = classify_exchange(&attempts);
                     guard.delivered = attempts.iter().filter(|one| one.outcome == Outcome::Delivered).count();
-                    guard.timing.took = began.elapsed();
+                    guard.timing.took = started_at.elapsed();
                     // Order: drop the guard first, which tells the delivery loop that the request has ended. The loop
                     // must get that message before the message that the attempts are recorded.
                     drop(guard);
                     // Recording is urgent if it unblocks the next event of an ordering key, or disables the
                     // destination.
-                    let is_urgent = is_ordered || attempts.iter().any(disables);
+                    let is_urgent = is_ordered || attempts.iter().any(disables_destination);
                     let attempts = attempts.into_iter().map(|attempt| CompletedAttempt { queue, kind, attempt });
                     recorder.record(attempts.collect(), if is_urgent { ProposalUrgency::Now } else { ProposalUrgency::CanWait });
                 }
@@ -90,14 +90,14 @@ impl Launcher {
     }
 }
 
-fn disables(attempt: &Attempt) -> bool {
+fn disables_destination(attempt: &Attempt) -> bool {
     matches!(&attempt.outcome, Outcome::Failed(failure) if failure.disables)
 }
 
 /// Uses the attempts of one request to determine whether the destination works. The destination counts as failing only
 /// if every event that was sent failed transiently. Events that expired or were stopped by a script are ignored,
 /// because they were never sent.
-fn result_of(attempts: &[Attempt]) -> ExchangeResult {
+fn classify_exchange(attempts: &[Attempt]) -> ExchangeResult {
     let failures = attempts.iter().map(|attempt| match &attempt.outcome {
         Outcome::Delivered => None,
         Outcome::Failed(failure) => Some(failure),
@@ -110,18 +110,18 @@ fn result_of(attempts: &[Attempt]) -> ExchangeResult {
     match sent.peek() {
         None => ExchangeResult::Unknown,
         Some(_) => {
-            let fails = |failure: &Failure| failure.class == FailureClass::Transient;
-            match sent.all(|failure| failure.is_some_and(fails)) {
-                true => ExchangeResult::Fails,
-                false => ExchangeResult::Works,
+            let is_transient = |failure: &Failure| failure.class == FailureClass::Transient;
+            match sent.all(|failure| failure.is_some_and(is_transient)) {
+                true => ExchangeResult::Failed,
+                false => ExchangeResult::Succeeded,
             }
         }
     }
 }
 
 /// A guard that, when dropped, tells the delivery loop that a request to a destination has ended.
-struct EndGuard {
-    messages: UnboundedSender<Message>,
+struct RequestEndGuard {
+    messages: UnboundedSender<LoopMessage>,
     queue: QueueKey,
     slots: usize,
     result: ExchangeResult,
@@ -129,12 +129,12 @@ struct EndGuard {
     // node could repeat the panic.
     returned: Vec<ReturnedDelivery>,
     delivered: usize,
-    timing: Timing,
+    timing: RequestTiming,
 }
 
-impl Drop for EndGuard {
+impl Drop for RequestEndGuard {
     fn drop(&mut self) {
-        let message = Message::Ended {
+        let message = LoopMessage::RequestEnded {
             queue: self.queue,
             slots: self.slots,
             result: self.result,

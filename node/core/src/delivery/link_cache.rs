@@ -16,7 +16,7 @@ use pushrail_model::time::Timestamp;
 use pushrail_raft::replica::Replica;
 
 use crate::issuer;
-use crate::keyring::{Keyring, Locked};
+use crate::keyring::{Keyring, SealError};
 
 /// The maximum number of cached links. After a cache miss, the destination's settings must be parsed again and a new
 /// connection opened.
@@ -45,12 +45,12 @@ pub(crate) struct OpenLink {
 }
 
 /// The result of opening a destination's link.
-pub(crate) enum Opened {
+pub(crate) enum OpenLinkResult {
     Ready(OpenLink),
     /// The adapter in this version of Pushrail rejects the stored settings. The error is recorded with the attempt.
     Invalid(Vec<InvalidField>),
     /// This node cannot decrypt the credential. No attempt starts, and the due deliveries wait.
-    Locked(Locked),
+    Locked(SealError),
 }
 
 impl LinkCache {
@@ -65,56 +65,61 @@ impl LinkCache {
 
     /// Returns the adapter's handle for sending to a destination that was read from `view`. `now` is the time on the
     /// replicated state's clock.
-    pub(crate) fn open(
+    pub(crate) fn get_or_open(
         &self,
         view: &dyn StoreReader,
         queue: QueueKey,
         destination: &Destination,
         now: Timestamp,
-    ) -> Result<Opened, StoreError> {
+    ) -> Result<OpenLinkResult, StoreError> {
         if let Some(cached) = self.lock().get(&queue)
             && cached.version == destination.version
             && now < cached.until
         {
-            return Ok(Opened::Ready(cached.opened.clone()));
+            return Ok(OpenLinkResult::Ready(cached.opened.clone()));
         }
         // Look up the tenant, because its id is needed to decrypt the credential.
         let partition = queue.shard.partition();
         let Some(tenant) = config::tenant_by_number(view, partition, queue.tenant)? else {
-            return Ok(Opened::Invalid(Vec::new()));
+            return Ok(OpenLinkResult::Invalid(Vec::new()));
         };
-        let (spec, previous) = match self.keyring.unlock(&tenant.id, destination, now) {
+        let (spec, previous) = match self.keyring.decrypt_spec(&tenant.id, destination, now) {
             Ok(plain) => plain,
-            Err(locked) => return Ok(Opened::Locked(locked)),
+            Err(locked) => return Ok(OpenLinkResult::Locked(locked)),
         };
-        let net = issuer::net_for(&self.net, &self.replica, &self.keyring, (partition, queue.tenant));
+        let net = issuer::net_with_tenant_identity(
+            &self.net,
+            &self.replica,
+            &self.keyring,
+            (partition, queue.tenant),
+        );
         let link = match registry::open_with_previous_credentials(&spec, &previous, &net) {
             Ok(link) => link,
-            Err(invalid) => return Ok(Opened::Invalid(invalid)),
+            Err(invalid) => return Ok(OpenLinkResult::Invalid(invalid)),
         };
         let opened = OpenLink {
             link,
             tenant: tenant.id,
         };
-        let living = destination.previous.iter().map(|previous| previous.until);
+        let expiries = destination.previous.iter().map(|previous| previous.until);
         let cached = CachedLink {
             version: destination.version,
-            until: living
+            until: expiries
                 .filter(|until| *until > now)
                 .min()
                 .unwrap_or(Timestamp::MAX),
             opened: opened.clone(),
         };
         self.insert(queue, cached);
-        Ok(Opened::Ready(opened))
+        Ok(OpenLinkResult::Ready(opened))
     }
 
     fn insert(&self, queue: QueueKey, link: CachedLink) {
         let mut cached = self.lock();
         if cached.len() >= LINKS_MAX && !cached.contains_key(&queue) {
             // Evict an arbitrary link. Tracking which one is least used is not worth the cost.
-            let one = cached.keys().next().copied();
-            one.and_then(|one| cached.remove(&one));
+            let evicted = cached.keys().next().copied();
+            evicted.and_then(|evicted| cached.remove(&evicted));
         }
         cached.insert(queue, link);
     }

@@ -8,11 +8,11 @@ use pushrail_model::shard::ShardId;
 use pushrail_raft::status::DeliveryLoad;
 
 /// The time constant of the rates, which are exponential moving averages.
-const AVERAGE_OVER: Duration = Duration::from_secs(3);
+const AVERAGING_PERIOD: Duration = Duration::from_secs(3);
 /// The number of shards whose rates are reported.
-const BUSIEST: usize = 8;
+const BUSIEST_SHARDS_MAX: usize = 8;
 /// A delivery that starts within this time is not late.
-const ON_TIME: Duration = Duration::from_millis(100);
+const LATE_THRESHOLD: Duration = Duration::from_millis(100);
 /// The maximum amount that one late delivery adds to the measured lag. Publishers are slowed down according to the lag,
 /// and this cap keeps an old backlog from blocking them.
 const LATE_MAX: Duration = Duration::from_secs(5);
@@ -24,7 +24,7 @@ const EXCHANGES_MIN: u32 = 100;
 
 /// The timings of one request to a destination.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Timing {
+pub(crate) struct RequestTiming {
     /// How long the request's first delivery had been due when the request started.
     pub(crate) late: Duration,
     /// How long the request waited for a thread on this node. This includes the waits before the request started and
@@ -43,7 +43,7 @@ pub(crate) struct ThreadTimes {
 
 impl ThreadTimes {
     /// Returns the times of the calling thread, if the kernel reports them.
-    pub(crate) fn now() -> Option<Self> {
+    pub(crate) fn for_current_thread() -> Option<Self> {
         let text = std::fs::read_to_string("/proc/thread-self/schedstat").ok()?;
         let mut times = text
             .split(' ')
@@ -68,13 +68,13 @@ pub(crate) struct LoadMeter {
 
 impl LoadMeter {
     /// Counts a request that delivered `delivered` events.
-    pub(crate) fn add(&mut self, shard: ShardId, delivered: usize, timing: Timing) {
+    pub(crate) fn record_request(&mut self, shard: ShardId, delivered: usize, timing: RequestTiming) {
         *self.delivered.entry(shard).or_default() += delivered;
         self.exchanges += 1;
         // Count a late start as lag only if the request spent significant time waiting for this node's threads. If
         // nearly all of the time is spent waiting for the receiver, more CPU would not shorten the backlog.
         if delivered > 0 && timing.overhead >= OVERHEAD_MIN.max(timing.took / 4) {
-            self.lag += timing.late.saturating_sub(ON_TIME).min(LATE_MAX);
+            self.lag += timing.late.saturating_sub(LATE_THRESHOLD).min(LATE_MAX);
         }
     }
 
@@ -88,7 +88,7 @@ impl LoadMeter {
             }
         }
         let seconds = elapsed.as_secs_f64().max(0.001);
-        let weight = 1.0 - (-seconds / AVERAGE_OVER.as_secs_f64()).exp();
+        let weight = 1.0 - (-seconds / AVERAGING_PERIOD.as_secs_f64()).exp();
         self.rates.values_mut().for_each(|rate| *rate *= 1.0 - weight);
         for (shard, delivered) in self.delivered.drain() {
             *self.rates.entry(shard).or_default() += weight * delivered as f64 / seconds;
@@ -96,20 +96,20 @@ impl LoadMeter {
         let mut busiest: Vec<(ShardId, u32)> = self
             .rates
             .iter()
-            .map(|(shard, rate)| (*shard, round(*rate)))
+            .map(|(shard, rate)| (*shard, round_rate(*rate)))
             .collect();
         busiest.retain(|(_, rate)| *rate > 0);
         busiest.sort_unstable_by_key(|(shard, rate)| (std::cmp::Reverse(*rate), *shard));
         DeliveryLoad {
-            deliveries_per_second: round(self.rates.values().sum()),
-            busiest: busiest.into_iter().take(BUSIEST).collect(),
+            deliveries_per_second: round_rate(self.rates.values().sum()),
+            busiest: busiest.into_iter().take(BUSIEST_SHARDS_MAX).collect(),
             lag: std::mem::take(&mut self.lag) / std::mem::take(&mut self.exchanges).max(EXCHANGES_MIN),
         }
     }
 }
 
 #[allow(clippy::cast_possible_truncation, reason = "the cast saturates")]
-fn round(rate: f64) -> u32 {
+fn round_rate(rate: f64) -> u32 {
     rate.round() as u32
 }
 
@@ -123,24 +123,26 @@ mod tests {
         ShardId::new(number).unwrap()
     }
 
-    fn lag_of(exchanges: usize, late_ms: u64, overhead_us: u64, took_ms: u64) -> Duration {
+    fn measure_lag(exchanges: usize, late_ms: u64, overhead_us: u64, took_ms: u64) -> Duration {
         let mut meter = LoadMeter::default();
-        let timing = Timing {
+        let timing = RequestTiming {
             late: Duration::from_millis(late_ms),
             overhead: Duration::from_micros(overhead_us),
             took: Duration::from_millis(took_ms),
         };
-        (0..exchanges).for_each(|_| meter.add(shard(1), 1, timing));
+        (0..exchanges).for_each(|_| meter.record_request(shard(1), 1, timing));
         let lag = meter.report(STEP, None).lag;
         assert_eq!(meter.report(STEP, None).lag, Duration::ZERO);
         lag
     }
 
     #[test]
-    fn rates_follow_the_deliveries_of_each_shard() {
+    fn rates_track_deliveries_per_shard() {
         let mut meter = LoadMeter::default();
         let mut step = |shards: u16| {
-            (1..=shards).for_each(|number| meter.add(shard(number), number.into(), Timing::default()));
+            (1..=shards).for_each(|number| {
+                meter.record_request(shard(number), number.into(), RequestTiming::default())
+            });
             meter.report(STEP, None)
         };
 
@@ -154,30 +156,34 @@ mod tests {
     }
 
     #[test]
-    fn only_late_deliveries_that_wait_for_the_cpu_count_as_lag() {
-        assert_eq!(lag_of(500, 2100, 5000, 2), Duration::from_secs(2));
-        assert_eq!(lag_of(500, 3_600_000, 5000, 2), LATE_MAX);
+    fn lag_counts_only_cpu_bound_delays() {
+        assert_eq!(measure_lag(500, 2100, 5000, 2), Duration::from_secs(2));
+        assert_eq!(measure_lag(500, 3_600_000, 5000, 2), LATE_MAX);
         assert_eq!(
-            lag_of(1, 2100, 5000, 2),
+            measure_lag(1, 2100, 5000, 2),
             Duration::from_millis(20),
             "a single one"
         );
-        assert_eq!(lag_of(500, 90, 5000, 2), Duration::ZERO, "on time");
-        assert_eq!(lag_of(500, 2100, 5000, 100), Duration::ZERO, "a slow receiver");
-        assert_eq!(lag_of(500, 2100, 100, 0), Duration::ZERO, "an idle machine");
+        assert_eq!(measure_lag(500, 90, 5000, 2), Duration::ZERO, "on time");
+        assert_eq!(
+            measure_lag(500, 2100, 5000, 100),
+            Duration::ZERO,
+            "a slow receiver"
+        );
+        assert_eq!(measure_lag(500, 2100, 100, 0), Duration::ZERO, "an idle machine");
     }
 
     #[test]
-    fn there_is_no_lag_while_the_delivery_thread_finds_a_core() {
+    fn no_lag_without_cpu_contention() {
         let mut meter = LoadMeter::default();
-        let timing = Timing {
+        let timing = RequestTiming {
             late: Duration::from_secs(2),
             overhead: Duration::from_millis(5),
             took: Duration::ZERO,
         };
 
         let has_lag = [(100, 10), (200, 110), (300, 120)].map(|(running, waiting)| {
-            meter.add(shard(1), 1, timing);
+            meter.record_request(shard(1), 1, timing);
             let [running, waiting] = [running, waiting].map(Duration::from_millis);
             !meter
                 .report(STEP, Some(ThreadTimes { running, waiting }))

@@ -6,15 +6,15 @@ use pushrail_model::attempt::BatchRejection;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::EventSeq;
 
-use crate::delivery::load::Timing;
-use crate::delivery::pace::ExchangeResult;
-use crate::delivery::recorder::Recorded;
+use crate::delivery::circuit_breaker::ExchangeResult;
+use crate::delivery::load::RequestTiming;
+use crate::delivery::recorder::RecordedDeliveries;
 
 /// A message that another task sends to the delivery loop.
 #[derive(Debug)]
-pub(crate) enum Message {
+pub(crate) enum LoopMessage {
     /// A request to a destination has ended.
-    Ended {
+    RequestEnded {
         queue: QueueKey,
         /// The number of the node's concurrency slots that the request used.
         slots: usize,
@@ -23,15 +23,15 @@ pub(crate) enum Message {
         returned: Vec<ReturnedDelivery>,
         /// The number of events that the request delivered.
         delivered: usize,
-        timing: Timing,
+        timing: RequestTiming,
         at: Instant,
     },
     /// The attempts of these deliveries are in the log, and this node has applied them to its state.
-    Recorded(Recorded),
+    Recorded(RecordedDeliveries),
     /// A proposal to release shards has succeeded or failed.
-    Released,
+    ShardsReleased,
     /// The node is about to stop.
-    Stop(Shutdown),
+    Stop(ShutdownDeadlines),
 }
 
 /// A delivery to requeue, as if it had never been started.
@@ -41,7 +41,7 @@ pub(crate) struct ReturnedDelivery {
     /// The maximum batch size for the delivery's next attempt. It is set if the delivery's batch was rejected.
     pub(crate) batch_max: Option<usize>,
     /// The rejection of the batch, which is recorded with the delivery's next attempt.
-    pub(crate) refusal: Option<BatchRejection>,
+    pub(crate) rejection: Option<BatchRejection>,
     /// Set if the delivery is requeued because an earlier event with the same ordering key failed. Holds that failed
     /// event and a smaller size for the next batch.
     ///
@@ -52,11 +52,11 @@ pub(crate) struct ReturnedDelivery {
 
 impl ReturnedDelivery {
     /// Returns a delivery to requeue with no extra limit on the size of its next batch.
-    pub(crate) fn unsent(seq: EventSeq) -> Self {
+    pub(crate) fn new_unsent(seq: EventSeq) -> Self {
         Self {
             seq,
             batch_max: None,
-            refusal: None,
+            rejection: None,
             behind: None,
         }
     }
@@ -64,7 +64,7 @@ impl ReturnedDelivery {
 
 /// The deadlines of the loop's shutdown.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Shutdown {
+pub(crate) struct ShutdownDeadlines {
     /// From this time on, the loop stops delivering for its shards. The exception is a shard whose handover is waiting
     /// for a long-running attempt.
     pub(crate) drop_shards_at: Instant,

@@ -12,13 +12,13 @@ use pushrail_model::ids::EventSeq;
 use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::verdict::Verdict;
 
-use crate::delivery::batch_reply::smaller;
+use crate::delivery::batch_reply::reduced_batch_size;
 use crate::delivery::message::ReturnedDelivery;
 
 /// Whether the next delivery with the same ordering key may follow this attempt in the same batch.
 ///
 /// An event that was cancelled, had expired or failed in a script was never sent, so it does not stop the batch.
-pub(crate) fn passes_turn(due: &DueDelivery, attempt: &Attempt) -> bool {
+pub(crate) fn unblocks_next_delivery(due: &DueDelivery, attempt: &Attempt) -> bool {
     match (&attempt.verdict, &attempt.outcome) {
         (Verdict::Settle | Verdict::Cancel | Verdict::Exclude, _) => true,
         (Verdict::DeadLetter(_), Outcome::Failed(failure)) => {
@@ -30,13 +30,15 @@ pub(crate) fn passes_turn(due: &DueDelivery, attempt: &Attempt) -> bool {
 
 /// Returns the attempts to record, in the order of `batch`. If an attempt must not be recorded, because an earlier
 /// event with its ordering key did not succeed, its delivery is added to `returned` instead.
-pub(crate) fn in_turn(
+pub(crate) fn enforce_order(
     batch: &[DueDelivery],
     attempts: Vec<Attempt>,
     returned: &mut Vec<ReturnedDelivery>,
 ) -> Vec<Attempt> {
     let mut kept = Vec::with_capacity(attempts.len());
-    let attempts = attempts.into_iter().map(|one| (one.delivery.seq, one));
+    let attempts = attempts
+        .into_iter()
+        .map(|attempt| (attempt.delivery.seq, attempt));
     let mut attempts: HashMap<_, _> = attempts.collect();
     // The ordering groups (one per ordering key) in which an event of this batch did not succeed. Later attempts in
     // such a group are not recorded. Each group maps to its failed event if that event will be retried, and to `None`
@@ -58,31 +60,33 @@ pub(crate) fn in_turn(
             stopped.entry(group).or_default();
             continue;
         };
-        let passes = passes_turn(due, &attempt);
+        let unblocks_next = unblocks_next_delivery(due, &attempt);
         match stopped.get(&group) {
-            None if passes => kept.push(attempt),
+            None if unblocks_next => kept.push(attempt),
             None => {
                 let has_followers = last_of_group.get(&Some(group)) != Some(&seq);
-                let second_chance = has_followers.then(|| alone(due, &attempt, batch.len())).flatten();
+                let solo_retry = has_followers
+                    .then(|| requeue_unbatched(due, &attempt, batch.len()))
+                    .flatten();
                 stopped.insert(
                     group,
                     matches!(attempt.verdict, Verdict::Retry { .. }).then_some(seq),
                 );
-                match second_chance {
-                    Some(again) => returned.push(again),
+                match solo_retry {
+                    Some(requeued) => returned.push(requeued),
                     None => kept.push(attempt),
                 }
             }
-            Some(_) if passes => returned.push(ReturnedDelivery::unsent(seq)),
+            Some(_) if unblocks_next => returned.push(ReturnedDelivery::new_unsent(seq)),
             Some(Some(head)) => returned.push(ReturnedDelivery {
-                behind: Some((*head, smaller(batch.len()))),
-                ..ReturnedDelivery::unsent(seq)
+                behind: Some((*head, reduced_batch_size(batch.len()))),
+                ..ReturnedDelivery::new_unsent(seq)
             }),
             // This delivery is resent without a retry delay, so make its next batch smaller. Otherwise a batch of the
             // same size could fail again immediately, and this could repeat once for every event in the batch.
             Some(None) => returned.push(ReturnedDelivery {
-                batch_max: Some(smaller(batch.len())),
-                ..ReturnedDelivery::unsent(seq)
+                batch_max: Some(reduced_batch_size(batch.len())),
+                ..ReturnedDelivery::new_unsent(seq)
             }),
         }
     }
@@ -91,7 +95,7 @@ pub(crate) fn in_turn(
 
 /// Requeues a delivery to be sent alone instead of becoming a dead letter. This applies if the attempt would make it a
 /// dead letter, but the failure may have been caused by a later event in the batch with the same ordering key.
-fn alone(due: &DueDelivery, attempt: &Attempt, events: usize) -> Option<ReturnedDelivery> {
+fn requeue_unbatched(due: &DueDelivery, attempt: &Attempt, events: usize) -> Option<ReturnedDelivery> {
     let (Verdict::DeadLetter(_), Outcome::Failed(failure)) = (&attempt.verdict, &attempt.outcome) else {
         return None;
     };
@@ -99,7 +103,7 @@ fn alone(due: &DueDelivery, attempt: &Attempt, events: usize) -> Option<Returned
         return None;
     }
     let seq = due.event.id.seq;
-    let refusal = BatchRejection {
+    let rejection = BatchRejection {
         first: seq,
         destination_index: due.delivery.destination_index,
         start: attempt.start,
@@ -110,7 +114,7 @@ fn alone(due: &DueDelivery, attempt: &Attempt, events: usize) -> Option<Returned
     };
     Some(ReturnedDelivery {
         batch_max: Some(1),
-        refusal: Some(refusal),
-        ..ReturnedDelivery::unsent(seq)
+        rejection: Some(rejection),
+        ..ReturnedDelivery::new_unsent(seq)
     })
 }

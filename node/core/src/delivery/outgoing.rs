@@ -8,22 +8,22 @@ use pushrail_model::outcome::{Cause, Failure, FailureClass};
 use pushrail_model::payload::TransformResult;
 use pushrail_scripts::{ScriptError, ScriptRunner, TransformOutput};
 
-use crate::delivery::sealing::Sealing;
+use crate::delivery::encryption::EventEncryption;
 use crate::keyring::Keyring;
-use crate::transform::{self, Request};
+use crate::transform::{self, TransformedRequest};
 
 /// The content to send for one delivery.
-pub(super) struct Outgoing<'a> {
+pub(super) struct OutgoingContent<'a> {
     pub(super) body: Bytes,
     pub(super) content_type: String,
     pub(super) overrides: Option<RequestOverrides>,
     /// The transform's output if it ran for this attempt. It is stored with the attempt.
     pub(super) transformed: Option<TransformResult>,
-    pub(super) sealing: Sealing<'a>,
+    pub(super) sealing: EventEncryption<'a>,
 }
 
 /// Why nothing is sent for a delivery.
-pub(super) enum Withheld {
+pub(super) enum WithholdReason {
     /// A filter could not be evaluated.
     FilterFailed(String),
     /// A replay ran the filters again, and no route selected the event.
@@ -36,11 +36,11 @@ pub(super) enum Withheld {
     Unavailable(String),
 }
 
-impl Withheld {
+impl WithholdReason {
     /// Returns the failure to record for the attempt, and the error message.
-    pub(super) fn failure(&self) -> (Failure, &str) {
+    pub(super) fn to_failure(&self) -> (Failure, &str) {
         let script = (FailureClass::Permanent, Cause::Script);
-        let ((class, cause), why, detail) = match self {
+        let ((class, cause), reason, detail) = match self {
             Self::FilterFailed(detail) => (
                 script,
                 "a route's filter failed; a replay sends the event without filtering it, unless you apply the \
@@ -62,7 +62,7 @@ impl Withheld {
                 cause,
                 disables: false,
                 slow_down: false,
-                why: why.to_owned(),
+                why: reason.to_owned(),
             },
             detail,
         )
@@ -70,69 +70,77 @@ impl Withheld {
 }
 
 /// Whether an attempt of this delivery runs a transform.
-pub(super) fn runs_transform(due: &DueDelivery) -> bool {
+pub(super) fn needs_transform(due: &DueDelivery) -> bool {
     due.transformed.is_none() && !due.destination.spec.transform.is_empty()
 }
 
 /// Builds the content for each of a destination's deliveries, in order. `withheld` lists, by index, the deliveries that
 /// must not be sent because of a replay's filters.
-pub(super) async fn make<'a>(
+pub(super) async fn prepare_batch<'a>(
     scripts: &ScriptRunner,
     keyring: &Keyring,
     tenant: &str,
     batch: &'a [DueDelivery],
-    withheld: Vec<(usize, Withheld)>,
-) -> Vec<Result<Outgoing<'a>, Withheld>> {
-    let mut made: Vec<_> = batch.iter().map(|due| stored(keyring, due)).collect();
-    for (place, why) in withheld {
-        made[place] = Err(why);
+    withheld: Vec<(usize, WithholdReason)>,
+) -> Vec<Result<OutgoingContent<'a>, WithholdReason>> {
+    let mut prepared: Vec<_> = batch
+        .iter()
+        .map(|due| from_stored_payload(keyring, due))
+        .collect();
+    for (index, reason) in withheld {
+        prepared[index] = Err(reason);
     }
-    let (mut places, mut events) = (Vec::new(), Vec::new());
-    for (place, (due, outgoing)) in batch.iter().zip(&made).enumerate() {
-        if let (true, Ok(outgoing)) = (runs_transform(due), outgoing) {
-            places.push((place, outgoing.sealing));
-            events.push(transform::script_event(&due.event, outgoing.body.clone()));
+    let (mut indexes, mut events) = (Vec::new(), Vec::new());
+    for (index, (due, outgoing)) in batch.iter().zip(&prepared).enumerate() {
+        if let (true, Ok(outgoing)) = (needs_transform(due), outgoing) {
+            indexes.push((index, outgoing.sealing));
+            events.push(transform::to_script_event(&due.event, outgoing.body.clone()));
         }
     }
     let Some(first) = batch.first().filter(|_| !events.is_empty()) else {
-        return made;
+        return prepared;
     };
     let spec = &first.destination.spec;
     let outputs = transform::run(scripts, tenant, spec, events).await;
-    for ((place, sealing), output) in places.into_iter().zip(outputs) {
-        made[place] = match output {
-            Ok(output) if output.cancel => Err(Withheld::Cancelled),
-            Ok(output) => fresh(output, &spec.kind, sealing).ok_or_else(unreadable),
-            Err(ScriptError::Unavailable(why)) => Err(Withheld::Unavailable(why)),
-            Err(error) => Err(Withheld::TransformFailed(error.to_string())),
+    for ((index, sealing), output) in indexes.into_iter().zip(outputs) {
+        prepared[index] = match output {
+            Ok(output) if output.cancel => Err(WithholdReason::Cancelled),
+            Ok(output) => from_transform_output(output, &spec.kind, sealing).ok_or_else(unreadable_error),
+            Err(ScriptError::Unavailable(reason)) => Err(WithholdReason::Unavailable(reason)),
+            Err(error) => Err(WithholdReason::TransformFailed(error.to_string())),
         };
     }
-    made
+    prepared
 }
 
 /// Builds a delivery's content from the stored payload or the stored output of its transform.
-fn stored<'a>(keyring: &Keyring, due: &'a DueDelivery) -> Result<Outgoing<'a>, Withheld> {
+fn from_stored_payload<'a>(
+    keyring: &Keyring,
+    due: &'a DueDelivery,
+) -> Result<OutgoingContent<'a>, WithholdReason> {
     let event = &due.event.new;
     // A filter error applies only to the first run. A later run is a replay, in which a user has chosen to send the
     // event, or to run the current filters.
     if due.delivery.run.0 == 1
-        && let Some(why) = event.filter_error(due.destination.number)
+        && let Some(reason) = event.filter_error(due.destination.number)
     {
-        return Err(Withheld::FilterFailed(why.to_owned()));
+        return Err(WithholdReason::FilterFailed(reason.to_owned()));
     }
-    let sealing = Sealing::of(keyring, due).map_err(|locked| Withheld::Unavailable(locked.to_string()))?;
-    let open = |kept| sealing.open(kept).ok_or_else(unreadable);
+    let sealing = EventEncryption::for_delivery(keyring, due)
+        .map_err(|locked| WithholdReason::Unavailable(locked.to_string()))?;
+    let open = |stored| sealing.decode_payload(stored).ok_or_else(unreadable_error);
     let (body, content_type, overrides) = match &due.transformed {
         None => (&event.payload, event.content_type.clone(), None),
-        Some(kept) => {
-            let request: Request = serde_json::from_slice(&open(&kept.request)?).map_err(|_| unreadable())?;
+        Some(stored) => {
+            let request: TransformedRequest =
+                serde_json::from_slice(&open(&stored.request)?).map_err(|_| unreadable_error())?;
             let overrides = request
                 .overrides(&due.destination.spec.kind)
-                .map_err(Withheld::TransformFailed)?;
-            (&kept.body, request.content_type, overrides)
+                .map_err(WithholdReason::TransformFailed)?;
+            (&stored.body, request.content_type, overrides)
         }
     };
-    Ok(Outgoing {
+    Ok(OutgoingContent {
         body: open(body)?,
         content_type,
         overrides,
@@ -142,13 +150,17 @@ fn stored<'a>(keyring: &Keyring, due: &'a DueDelivery) -> Result<Outgoing<'a>, W
 }
 
 /// Builds a delivery's content from the output of a transform that has just run.
-fn fresh<'a>(output: TransformOutput, kind: &str, sealing: Sealing<'a>) -> Option<Outgoing<'a>> {
-    let request = Request::of(&output);
+fn from_transform_output<'a>(
+    output: TransformOutput,
+    kind: &str,
+    sealing: EventEncryption<'a>,
+) -> Option<OutgoingContent<'a>> {
+    let request = TransformedRequest::from_output(&output);
     let transformed = TransformResult {
-        body: sealing.keep(output.body.clone())?,
-        request: sealing.keep(serde_json::to_vec(&request).ok()?.into())?,
+        body: sealing.encode_payload(output.body.clone())?,
+        request: sealing.encode_payload(serde_json::to_vec(&request).ok()?.into())?,
     };
-    Some(Outgoing {
+    Some(OutgoingContent {
         body: output.body,
         overrides: request.overrides(kind).ok()?,
         content_type: request.content_type,
@@ -157,6 +169,6 @@ fn fresh<'a>(output: TransformOutput, kind: &str, sealing: Sealing<'a>) -> Optio
     })
 }
 
-pub(super) fn unreadable() -> Withheld {
-    Withheld::Unavailable("the payload cannot be decompressed".to_owned())
+pub(super) fn unreadable_error() -> WithholdReason {
+    WithholdReason::Unavailable("the payload cannot be decompressed".to_owned())
 }

@@ -19,8 +19,8 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedSender;
 use tracing::{debug, info, warn};
 
-use crate::delivery::message::Message;
-use crate::delivery::queue::Queue;
+use crate::delivery::message::LoopMessage;
+use crate::delivery::queue::DeliveryQueue;
 use crate::shards::ownership::{NodeShards, OwnershipChange};
 
 /// The time budget for loading shards in one round.
@@ -37,10 +37,10 @@ const RELEASE_APPLY_WAIT: Duration = Duration::from_secs(1);
 /// While a shard's handover waits for one destination's long-running attempt, the node keeps delivering to the shard's
 /// other destinations for at most this long. This is longer than the default attempt timeout. Without a limit, new
 /// long-running attempts could delay the handover forever.
-const SERVE_LEAVING: Duration = Duration::from_secs(30);
+const SERVE_LEAVING_MAX: Duration = Duration::from_secs(30);
 
 /// The handles needed to release shards: the runtime, the replica, and the channel to the delivery loop.
-type ReleaseContext<'a> = (&'a Handle, &'a Replica, &'a UnboundedSender<Message>);
+type ReleaseContext<'a> = (&'a Handle, &'a Replica, &'a UnboundedSender<LoopMessage>);
 
 /// This node's shards, and which of them must be loaded or released.
 pub(crate) struct OwnedShards {
@@ -54,7 +54,7 @@ pub(crate) struct OwnedShards {
     releasing: bool,
     release_at: Instant,
     // Shards that the leader wants released.
-    requested: BTreeMap<ShardId, Requested>,
+    requested: BTreeMap<ShardId, ReleaseRequest>,
     // Whether the node is stopping and accepts no more shards.
     stopping: bool,
     swept: Option<ShardId>,
@@ -62,7 +62,7 @@ pub(crate) struct OwnedShards {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Requested {
+struct ReleaseRequest {
     since: Instant,
     served: bool,
 }
@@ -87,7 +87,7 @@ impl OwnedShards {
     }
 
     /// Notes that a shard's assignment may have changed.
-    pub(crate) fn note(&mut self, shard: ShardId) {
+    pub(crate) fn mark_changed(&mut self, shard: ShardId) {
         self.changed.insert(shard);
     }
 
@@ -97,29 +97,30 @@ impl OwnedShards {
     }
 
     /// Notes that a proposal to release shards has succeeded or failed.
-    pub(crate) fn released(&mut self) {
+    pub(crate) fn on_release_finished(&mut self) {
         self.releasing = false;
         // Pause before the next proposal, even if this one failed.
         self.release_at = Instant::now() + RELEASE_PAUSE;
-        self.changed.extend(self.shards.leaving().map(|(shard, _)| shard));
+        self.changed
+            .extend(self.shards.leaving_shards().map(|(shard, _)| shard));
     }
 
     /// Drops a shard that turned out to belong to another node, and schedules its assignment to be read again.
-    pub(crate) fn not_ours(&mut self, queue: &mut Queue, shard: ShardId) {
+    pub(crate) fn drop_unowned(&mut self, queue: &mut DeliveryQueue, shard: ShardId) {
         queue.drop_shard(shard);
-        self.shards.forget(shard);
+        self.shards.remove(shard);
         self.requested.remove(&shard);
         self.changed.insert(shard);
     }
 
     /// Whether this node delivers for a shard.
-    pub(crate) fn delivers(&self, shard: ShardId) -> bool {
-        self.shards.delivers(shard)
+    pub(crate) fn is_delivering(&self, shard: ShardId) -> bool {
+        self.shards.is_delivering(shard)
     }
 
     /// The number of shards that this node delivers for.
     pub(crate) fn count(&self) -> usize {
-        self.shards.count()
+        self.shards.delivering_count()
     }
 
     /// Whether this node has no shard to deliver for or to release.
@@ -138,13 +139,17 @@ impl OwnedShards {
     }
 
     /// Stops all deliveries, except in shards whose handover is waiting for a long-running attempt.
-    pub(crate) fn stop_all(&mut self, queue: &mut Queue) {
+    pub(crate) fn stop_all(&mut self, queue: &mut DeliveryQueue) {
         if self.stopping {
             return;
         }
         self.stopping = true;
         self.to_load.clear();
-        for shard in self.shards.all().filter(|shard| self.shards.delivers(*shard)) {
+        for shard in self
+            .shards
+            .all()
+            .filter(|shard| self.shards.is_delivering(*shard))
+        {
             queue.drop_shard(shard);
         }
     }
@@ -152,18 +157,20 @@ impl OwnedShards {
     /// Keeps delivering for shards whose handover is waiting for a long-running attempt. Such a shard cannot be
     /// released until the attempt ends, so its other destinations would otherwise stall. If `quiet` is true, these
     /// shards stop delivering too.
-    pub(crate) fn serve_leaving(&mut self, queue: &mut Queue, now: Timestamp, quiet: bool) {
-        for (shard, _) in self.shards.leaving() {
+    pub(crate) fn serve_leaving(&mut self, queue: &mut DeliveryQueue, now: Timestamp, quiet: bool) {
+        for (shard, _) in self.shards.leaving_shards() {
             let Some(requested) = self.requested.get_mut(&shard) else {
                 continue;
             };
-            let serves = !quiet && requested.since.elapsed() < SERVE_LEAVING && queue.hangs_in(shard, now);
-            if serves == requested.served {
+            let should_serve = !quiet
+                && requested.since.elapsed() < SERVE_LEAVING_MAX
+                && queue.shard_has_slow_attempt(shard, now);
+            if should_serve == requested.served {
                 continue;
             }
-            requested.served = serves;
-            if serves {
-                queue.take_shard(shard);
+            requested.served = should_serve;
+            if should_serve {
+                queue.add_shard(shard);
                 self.to_load.push_back(shard);
             } else {
                 queue.drop_shard(shard);
@@ -171,14 +178,14 @@ impl OwnedShards {
         }
     }
 
-    fn serves(&self, shard: ShardId) -> bool {
+    fn is_serving(&self, shard: ShardId) -> bool {
         if self.shards.is_leaving(shard) {
             return self
                 .requested
                 .get(&shard)
                 .is_some_and(|requested| requested.served);
         }
-        self.shards.delivers(shard) && !self.stopping
+        self.shards.is_delivering(shard) && !self.stopping
     }
 
     /// Whether shards are still to be loaded.
@@ -187,9 +194,9 @@ impl OwnedShards {
     }
 
     /// Reads the current shard assignment. Returns each shard whose assignment was read, and whether this node owns it.
-    pub(crate) fn observe(
+    pub(crate) fn refresh_assignment(
         &mut self,
-        queue: &mut Queue,
+        queue: &mut DeliveryQueue,
         view: &StateView,
         generation: u64,
     ) -> Result<Vec<(ShardId, bool)>, StoreError> {
@@ -207,7 +214,7 @@ impl OwnedShards {
             let all: Vec<ShardId> = self.shards.all().collect();
             for shard in all {
                 queue.drop_shard(shard);
-                self.shards.forget(shard);
+                self.shards.remove(shard);
                 self.requested.remove(&shard);
             }
         }
@@ -225,7 +232,11 @@ impl OwnedShards {
                 let change = self.shards.observe(shard, None);
                 self.apply_change(queue, shard, change);
             }
-            self.to_load = self.shards.all().filter(|shard| self.serves(*shard)).collect();
+            self.to_load = self
+                .shards
+                .all()
+                .filter(|shard| self.is_serving(*shard))
+                .collect();
         }
         while let Some(shard) = self.changed.pop_first() {
             let ownership = query::assignment::for_shard(view, shard)?;
@@ -239,37 +250,42 @@ impl OwnedShards {
         Ok(read)
     }
 
-    fn apply_change(&mut self, queue: &mut Queue, shard: ShardId, change: OwnershipChange) {
+    fn apply_change(&mut self, queue: &mut DeliveryQueue, shard: ShardId, change: OwnershipChange) {
         match change {
             OwnershipChange::Gained => {
                 self.requested.remove(&shard);
                 queue.drop_shard(shard);
                 if !self.stopping {
-                    queue.take_shard(shard);
+                    queue.add_shard(shard);
                     self.to_load.push_back(shard);
                 }
             }
             OwnershipChange::Leaving => {
                 queue.drop_shard(shard);
                 let since = Instant::now();
-                self.requested.insert(shard, Requested { since, served: false });
+                self.requested
+                    .insert(shard, ReleaseRequest { since, served: false });
             }
             OwnershipChange::Lost => {
                 queue.drop_shard(shard);
                 self.requested.remove(&shard);
             }
-            OwnershipChange::Same => {}
+            OwnershipChange::Unchanged => {}
         }
     }
 
     /// Loads each destination's first due row into the queue, for shards that are newly owned or are being reread.
-    pub(crate) fn load(&mut self, queue: &mut Queue, view: &StateView) -> Result<(), StoreError> {
+    pub(crate) fn load_pending_shards(
+        &mut self,
+        queue: &mut DeliveryQueue,
+        view: &StateView,
+    ) -> Result<(), StoreError> {
         let until = Instant::now() + LOAD_TIME;
         while let Some(shard) = self.to_load.pop_front() {
-            if self.serves(shard) {
+            if self.is_serving(shard) {
                 queue.resume_shard(shard);
                 for (head, due, _) in query::due::queue_heads(view, shard)? {
-                    queue.note_due(head, due);
+                    queue.mark_due(head, due);
                 }
             }
             if Instant::now() >= until {
@@ -281,26 +297,30 @@ impl OwnedShards {
 
     /// Schedules the next shard to be reread from the state. All shards are reread periodically, in case a hint was
     /// lost.
-    pub(crate) fn sweep(&mut self) {
+    pub(crate) fn schedule_reread(&mut self) {
         let now = Instant::now();
         if now < self.sweep_at || !self.to_load.is_empty() || self.stopping {
             return;
         }
-        let shards = u32::try_from(self.shards.count()).unwrap_or(u32::MAX);
+        let shards = u32::try_from(self.shards.delivering_count()).unwrap_or(u32::MAX);
         self.sweep_at = now + SWEEP_TIME / shards.max(1);
         self.swept = self.shards.next_after(self.swept);
         self.to_load.extend(self.swept);
     }
 
     /// Proposes to release the shards that are being handed over and whose attempts are all recorded.
-    pub(crate) fn release(&mut self, queue: &Queue, (tasks, replica, messages): ReleaseContext<'_>) {
+    pub(crate) fn propose_release(
+        &mut self,
+        queue: &DeliveryQueue,
+        (tasks, replica, messages): ReleaseContext<'_>,
+    ) {
         if self.releasing || Instant::now() < self.release_at {
             return;
         }
         let shards: Vec<(ShardId, Epoch)> = self
             .shards
-            .leaving()
-            .filter(|(shard, _)| queue.unrecorded_in(*shard) == 0)
+            .leaving_shards()
+            .filter(|(shard, _)| queue.unrecorded_in_shard(*shard) == 0)
             .take(RELEASE_MAX)
             .collect();
         if shards.is_empty() {
@@ -309,7 +329,7 @@ impl OwnedShards {
         self.releasing = true;
         let node = self.node;
         let replica = replica.clone();
-        let released = Released(messages.clone());
+        let release_guard = ReleaseGuard(messages.clone());
         tasks.spawn(async move {
             let count = shards.len();
             match replica
@@ -326,18 +346,18 @@ impl OwnedShards {
                 }
                 Err(error) => warn!(shards = count, %error, "failed to release shards; retrying"),
             }
-            drop(released);
+            drop(release_guard);
         });
     }
 }
 
 /// Notifies the delivery loop that a release has ended, even after a panic. Any shards that were not released are
 /// included in the next proposal.
-struct Released(UnboundedSender<Message>);
+struct ReleaseGuard(UnboundedSender<LoopMessage>);
 
-impl Drop for Released {
+impl Drop for ReleaseGuard {
     fn drop(&mut self) {
         // Ignore a send error. It only means that the delivery loop has exited.
-        self.0.send(Message::Released).ok();
+        self.0.send(LoopMessage::ShardsReleased).ok();
     }
 }

@@ -14,41 +14,41 @@ use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::Timestamp;
 
-use crate::delivery::backlog::{AHEAD_MIN, Backlog, Gathered, Row};
+use crate::delivery::backlog::{Backlog, PartialBatch, READ_AHEAD_MIN, ScheduleRow};
 use crate::delivery::backlog_states::{BacklogState, BacklogStates};
+use crate::delivery::circuit_breaker::{CircuitBreakers, ExchangeResult, PacingLimits};
 use crate::delivery::message::ReturnedDelivery;
-use crate::delivery::pace::{ExchangeResult, PaceLimits, Paces};
-use crate::delivery::round_robin::InFlight;
-use crate::delivery::unrecorded::{Unrecorded, UnrecordedDeliveries};
+use crate::delivery::round_robin::InFlightSlots;
+use crate::delivery::unrecorded::{UnrecordedDeliveries, UnrecordedDelivery};
 
 /// The target for the total number of rows read ahead across all destinations. Above this target, each read requests as
 /// few rows as possible.
-const AHEAD_TOTAL_WANTED: usize = 65_536;
+const READ_AHEAD_TOTAL_TARGET: usize = 65_536;
 
 /// What the delivery loop does next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
-    /// Read a destination's rows, starting at `from`, and pass them to [`Queue::filled`].
+pub(crate) enum QueueStep {
+    /// Read a destination's rows, starting at `from`, and pass them to [`DeliveryQueue::add_read_rows`].
     Read {
         /// The destination.
         queue: QueueKey,
         /// The first row to read.
-        from: Row,
+        from: ScheduleRow,
         /// The number of rows.
         limit: usize,
     },
-    /// Start this delivery, and report the result with [`Queue::started`], [`Queue::skipped`] or [`Queue::hold`].
+    /// Start this delivery, and report the result with [`DeliveryQueue::mark_started`], [`DeliveryQueue::mark_skipped`] or [`DeliveryQueue::hold_destination`].
     Start {
         /// The destination.
         queue: QueueKey,
         /// The delivery's row.
-        row: Row,
+        row: ScheduleRow,
     },
 }
 
 /// The limits on work in flight.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Bounds {
+pub(crate) struct QueueLimits {
     /// The number of concurrency slots on this node. A request uses one slot, or more if it carries a large batch.
     pub(crate) in_flight: usize,
     /// The maximum number of deliveries that have started but whose attempts are not yet recorded.
@@ -57,77 +57,77 @@ pub(crate) struct Bounds {
 
 /// The backlogs of all shards that this node owns.
 #[derive(Debug)]
-pub(crate) struct Queue {
-    bounds: Bounds,
+pub(crate) struct DeliveryQueue {
+    bounds: QueueLimits,
     shards: HashSet<ShardId>,
     backlogs: BTreeMap<QueueKey, Backlog>,
     states: BacklogStates,
-    in_flight: InFlight,
-    paces: Paces,
-    /// The time that was last passed to [`Queue::next`].
+    in_flight: InFlightSlots,
+    breakers: CircuitBreakers,
+    /// The time that was last passed to [`DeliveryQueue::next_step`].
     now: Timestamp,
     unrecorded: UnrecordedDeliveries,
-    ahead_total: usize,
-    refused: HashMap<(QueueKey, EventSeq), RefusedDelivery>,
+    read_ahead_total: usize,
+    rejected: HashMap<(QueueKey, EventSeq), RejectedDelivery>,
 }
 
 /// A delivery whose batch was rejected because of another event. The entry is kept until the delivery's own attempt is
 /// recorded.
 #[derive(Debug, Default)]
-struct RefusedDelivery {
+struct RejectedDelivery {
     /// The maximum batch size for the delivery's next attempt. The size shrinks with each rejection, until the event
     /// that causes the rejections is sent alone.
     batch_max: Option<usize>,
-    refusals: Vec<BatchRejection>,
+    rejections: Vec<BatchRejection>,
     /// The event with the same ordering key whose failure last caused this delivery to be requeued.
     behind: Option<EventSeq>,
 }
 
-impl Queue {
+impl DeliveryQueue {
     /// Creates an empty queue.
-    pub(crate) fn new(bounds: Bounds) -> Self {
+    pub(crate) fn new(bounds: QueueLimits) -> Self {
         Self {
             bounds,
             shards: HashSet::new(),
             backlogs: BTreeMap::new(),
             states: BacklogStates::default(),
-            in_flight: InFlight::default(),
-            paces: Paces::default(),
+            in_flight: InFlightSlots::default(),
+            breakers: CircuitBreakers::default(),
             now: Timestamp::ZERO,
             unrecorded: UnrecordedDeliveries::default(),
-            ahead_total: 0,
-            refused: HashMap::new(),
+            read_ahead_total: 0,
+            rejected: HashMap::new(),
         }
     }
 
     /// Starts scheduling the deliveries of this shard.
-    pub(crate) fn take_shard(&mut self, shard: ShardId) {
+    pub(crate) fn add_shard(&mut self, shard: ShardId) {
         self.shards.insert(shard);
     }
 
     /// Notes that a delivery of this destination is due at `due`. The read cursor may already have passed that time,
     /// because the leader sets due times and this node's clock may be ahead. In that case, the cursor moves back.
     /// Deliveries that have already started are skipped when their rows are read again.
-    pub(crate) fn note_due(&mut self, queue: QueueKey, due: Timestamp) {
+    pub(crate) fn mark_due(&mut self, queue: QueueKey, due: Timestamp) {
         if !self.shards.contains(&queue.shard) {
             return;
         }
-        let backlog = self.backlogs.entry(queue).or_insert_with(|| Backlog::at(due));
-        self.ahead_total -= backlog.ahead();
-        backlog.note(due);
-        self.ahead_total += backlog.ahead();
+        let backlog = self.backlogs.entry(queue).or_insert_with(|| Backlog::new(due));
+        self.read_ahead_total -= backlog.read_ahead_len();
+        backlog.mark_due(due);
+        self.read_ahead_total += backlog.read_ahead_len();
         self.update_state(queue, None);
     }
 
-    /// Like [`Queue::note_due`], but for a single new row that is due now. If the destination has no backlog, the
+    /// Like [`DeliveryQueue::mark_due`], but for a single new row that is due now. If the destination has no backlog, the
     /// delivery can start without first reading the destination's rows from the store.
-    pub(crate) fn note_row(&mut self, queue: QueueKey, row: Row) {
+    pub(crate) fn add_due_row(&mut self, queue: QueueKey, row: ScheduleRow) {
         if !self.shards.contains(&queue.shard) || self.backlogs.contains_key(&queue) {
-            return self.note_due(queue, row.0);
+            return self.mark_due(queue, row.0);
         }
-        let mut backlog = Backlog::at(row.0);
-        backlog.fill(&[row], AHEAD_MIN, row.0);
-        self.ahead_total += backlog.ahead();
+        let mut backlog = Backlog::new(row.0);
+        backlog.add_rows(&[row], READ_AHEAD_MIN, row.0);
+        self.read_ahead_total += backlog.read_ahead_len();
         self.backlogs.insert(queue, backlog);
         self.update_state(queue, None);
     }
@@ -135,17 +135,17 @@ impl Queue {
     /// Resumes scheduling for a destination that was changed. If the destination is still paused or disabled, it is
     /// stopped again when its next delivery is checked.
     pub(crate) fn resume(&mut self, queue: QueueKey) {
-        self.paces.forgive(queue);
+        self.breakers.reset_failures(queue);
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
             backlog.held = false;
             self.update_state(queue, None);
         }
     }
 
-    /// Resumes all destinations of a shard that were stopped with `hold`.
+    /// Resumes all destinations of a shard that were stopped with `hold_destination`.
     pub(crate) fn resume_shard(&mut self, shard: ShardId) {
         let held: Vec<QueueKey> = self
-            .in_shard(shard)
+            .backlogs_in_shard(shard)
             .filter(|(_, backlog)| backlog.held)
             .map(|(queue, _)| queue)
             .collect();
@@ -158,15 +158,15 @@ impl Queue {
     /// recorded.
     pub(crate) fn drop_shard(&mut self, shard: ShardId) {
         self.shards.remove(&shard);
-        self.paces.drop_shard(shard);
-        self.refused.retain(|(queue, _), _| queue.shard != shard);
-        let queues: Vec<QueueKey> = self.in_shard(shard).map(|(queue, _)| queue).collect();
+        self.breakers.drop_shard(shard);
+        self.rejected.retain(|(queue, _), _| queue.shard != shard);
+        let queues: Vec<QueueKey> = self.backlogs_in_shard(shard).map(|(queue, _)| queue).collect();
         for queue in queues {
-            self.forget(queue);
+            self.remove_backlog(queue);
         }
     }
 
-    fn in_shard(&self, shard: ShardId) -> impl Iterator<Item = (QueueKey, &Backlog)> {
+    fn backlogs_in_shard(&self, shard: ShardId) -> impl Iterator<Item = (QueueKey, &Backlog)> {
         let first = QueueKey {
             shard,
             tenant: TenantNo(0),
@@ -179,52 +179,58 @@ impl Queue {
     }
 
     /// Returns what the delivery loop should do next at the time `now`, or `None` if there is nothing to do.
-    pub(crate) fn next(&mut self, now: Timestamp) -> Option<Step> {
+    pub(crate) fn next_step(&mut self, now: Timestamp) -> Option<QueueStep> {
         self.now = now;
-        self.wake(now);
+        self.wake_due_backlogs(now);
         loop {
-            if self.in_flight.total() >= self.bounds.in_flight || self.waits_for_recorder() {
+            if self.in_flight.total() >= self.bounds.in_flight || self.is_blocked_on_recorder() {
                 return None;
             }
-            let queue = self.states.next_turn(&self.in_flight, self.bounds.in_flight)?;
+            let queue = self.states.next_ready(&self.in_flight, self.bounds.in_flight)?;
             let backlog = self.backlogs.get_mut(&queue)?;
             let Some(row) = backlog.pop() else {
-                let (from, wanted) = backlog.next_read();
-                let spare = AHEAD_TOTAL_WANTED.saturating_sub(self.ahead_total);
-                let limit = wanted.min(spare.max(AHEAD_MIN));
-                return Some(Step::Read { queue, from, limit });
+                let (from, requested) = backlog.next_read();
+                let spare = READ_AHEAD_TOTAL_TARGET.saturating_sub(self.read_ahead_total);
+                let limit = requested.min(spare.max(READ_AHEAD_MIN));
+                return Some(QueueStep::Read { queue, from, limit });
             };
-            self.ahead_total -= 1;
+            self.read_ahead_total -= 1;
             if self.is_started(queue, row) {
                 self.update_state(queue, Some(now));
                 continue;
             }
-            return Some(Step::Start { queue, row });
+            return Some(QueueStep::Start { queue, row });
         }
     }
 
-    /// The earliest time at which [`Queue::next`] may return a step if nothing else happens.
+    /// The earliest time at which [`DeliveryQueue::next_step`] may return a step if nothing else happens.
     pub(crate) fn next_due(&self) -> Option<Timestamp> {
         self.states.first_waiting().map(|(due, _)| due)
     }
 
-    /// Adds the rows that a [`Step::Read`] returned. Fewer than `limit` rows means that there are no more.
-    pub(crate) fn filled(&mut self, queue: QueueKey, rows: &[Row], limit: usize, now: Timestamp) {
+    /// Adds the rows that a [`QueueStep::Read`] returned. Fewer than `limit` rows means that there are no more.
+    pub(crate) fn add_read_rows(
+        &mut self,
+        queue: QueueKey,
+        rows: &[ScheduleRow],
+        limit: usize,
+        now: Timestamp,
+    ) {
         let Some(backlog) = self.backlogs.get_mut(&queue) else {
             return;
         };
-        self.ahead_total -= backlog.ahead();
-        backlog.fill(rows, limit, now);
-        self.ahead_total += backlog.ahead();
+        self.read_ahead_total -= backlog.read_ahead_len();
+        backlog.add_rows(rows, limit, now);
+        self.read_ahead_total += backlog.read_ahead_len();
         self.update_state(queue, Some(now));
     }
 
-    /// Notes that a [`Step::Start`] sent all these rows in one request. The destination allows `concurrency` requests
+    /// Notes that a [`QueueStep::Start`] sent all these rows in one request. The destination allows `concurrency` requests
     /// at a time, and this request uses `slots` of the node's concurrency slots.
-    pub(crate) fn started(
+    pub(crate) fn mark_started(
         &mut self,
         queue: QueueKey,
-        rows: &[Row],
+        rows: &[ScheduleRow],
         concurrency: usize,
         slots: usize,
         now: Timestamp,
@@ -233,58 +239,58 @@ impl Queue {
             self.unrecorded.insert(queue, row.1, row.0, now);
         }
         if let ([_, .., last], Some(backlog)) = (rows, self.backlogs.get_mut(&queue)) {
-            self.ahead_total -= backlog.ahead();
-            backlog.pass(*last);
-            self.ahead_total += backlog.ahead();
+            self.read_ahead_total -= backlog.read_ahead_len();
+            backlog.advance_past(*last);
+            self.read_ahead_total += backlog.read_ahead_len();
         }
         self.in_flight.add(queue, concurrency, slots);
-        self.states.served(queue);
+        self.states.mark_served(queue);
         self.update_state(queue, Some(now));
     }
 
     /// Notes that `followers` were sent before they were due, in the same batch as an earlier delivery with the same
     /// ordering key.
-    pub(crate) fn followed(&mut self, queue: QueueKey, followers: &[EventSeq], now: Timestamp) {
+    pub(crate) fn mark_followers_started(&mut self, queue: QueueKey, followers: &[EventSeq], now: Timestamp) {
         for seq in followers {
             self.unrecorded.insert(queue, *seq, NEVER, now);
         }
     }
 
-    /// Makes a destination wait for more rows, because a [`Step::Start`] found too few for a batch.
+    /// Makes a destination wait for more rows, because a [`QueueStep::Start`] found too few for a batch.
     pub(crate) fn wait_for_batch(
         &mut self,
         queue: QueueKey,
-        gathered: Gathered,
+        partial_batch: PartialBatch,
         until: Timestamp,
         now: Timestamp,
     ) {
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
-            self.ahead_total -= backlog.ahead();
-            backlog.wait_for_batch(gathered, until);
+            self.read_ahead_total -= backlog.read_ahead_len();
+            backlog.wait_for_batch(partial_batch, until);
             self.update_state(queue, Some(now));
         }
     }
 
     /// Removes and returns the summary of the waiting batch that starts at `first`, if there is one.
-    pub(crate) fn take_gathered(&mut self, queue: QueueKey, first: Row) -> Option<Gathered> {
-        self.backlogs.get_mut(&queue)?.take_gathered(first)
+    pub(crate) fn take_partial_batch(&mut self, queue: QueueKey, first: ScheduleRow) -> Option<PartialBatch> {
+        self.backlogs.get_mut(&queue)?.take_partial_batch(first)
     }
 
     /// Returns the size of the largest batch that this delivery may be part of. Three things limit the size: the
     /// destination's batch limit (`batch`), earlier rejections of batches that contained the delivery, and how many
     /// more unrecorded deliveries are allowed.
     pub(crate) fn batch_max(&self, queue: QueueKey, seq: EventSeq, batch: usize) -> usize {
-        let refused = self.refused.get(&(queue, seq));
-        let narrowed = refused.and_then(|refused| refused.batch_max).unwrap_or(batch);
-        let room = self.bounds.unrecorded.saturating_sub(self.unrecorded.count());
-        narrowed.min(batch).min(room).max(1)
+        let rejected = self.rejected.get(&(queue, seq));
+        let narrowed = rejected.and_then(|rejected| rejected.batch_max).unwrap_or(batch);
+        let capacity = self.bounds.unrecorded.saturating_sub(self.unrecorded.count());
+        narrowed.min(batch).min(capacity).max(1)
     }
 
     /// Returns the rejections of the batches that contained this delivery, to be recorded with its next attempt.
-    pub(crate) fn refusals(&self, queue: QueueKey, seq: EventSeq) -> Vec<BatchRejection> {
-        let refused = self.refused.get(&(queue, seq));
-        refused
-            .map(|refused| refused.refusals.clone())
+    pub(crate) fn rejections(&self, queue: QueueKey, seq: EventSeq) -> Vec<BatchRejection> {
+        let rejected = self.rejected.get(&(queue, seq));
+        rejected
+            .map(|rejected| rejected.rejections.clone())
             .unwrap_or_default()
     }
 
@@ -295,21 +301,21 @@ impl Queue {
 
     /// Whether a row's delivery has started and is not recorded yet. If so, this also arranges for the row to be read
     /// again after the attempt is recorded.
-    pub(crate) fn is_started(&mut self, queue: QueueKey, row: Row) -> bool {
-        self.unrecorded.note_row(queue, row.1, row.0)
+    pub(crate) fn is_started(&mut self, queue: QueueKey, row: ScheduleRow) -> bool {
+        self.unrecorded.mark_seen_again(queue, row.1, row.0)
     }
 
-    /// Notes that a [`Step::Start`] found nothing to start: the row is gone or has another due time.
-    pub(crate) fn skipped(&mut self, queue: QueueKey, now: Timestamp) {
+    /// Notes that a [`QueueStep::Start`] found nothing to start: the row is gone or has another due time.
+    pub(crate) fn mark_skipped(&mut self, queue: QueueKey, now: Timestamp) {
         self.update_state(queue, Some(now));
     }
 
-    /// Puts back a row that a [`Step::Start`] could not start, and stops starting deliveries for its destination. This
+    /// Puts back a row that a [`QueueStep::Start`] could not start, and stops starting deliveries for its destination. This
     /// happens in these cases:
     /// - The destination is paused or disabled.
     /// - This node cannot decrypt the destination's credential.
     /// - The destination has a long-running attempt while its shard is being handed over.
-    pub(crate) fn hold(&mut self, queue: QueueKey, row: Row) {
+    pub(crate) fn hold_destination(&mut self, queue: QueueKey, row: ScheduleRow) {
         self.put_back(queue, row);
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
             backlog.held = true;
@@ -317,103 +323,116 @@ impl Queue {
         }
     }
 
-    /// Moves the cursor back to a row that [`Queue::started`] skipped.
-    pub(crate) fn go_back(&mut self, queue: QueueKey, row: Row, now: Timestamp) {
+    /// Moves the cursor back to a row that [`DeliveryQueue::mark_started`] skipped.
+    pub(crate) fn rewind_to(&mut self, queue: QueueKey, row: ScheduleRow, now: Timestamp) {
         self.put_back(queue, row);
         self.update_state(queue, Some(now));
     }
 
-    /// Puts the row of a [`Step::Start`] back, so that it is read again later.
-    pub(crate) fn put_back(&mut self, queue: QueueKey, row: Row) {
+    /// Puts the row of a [`QueueStep::Start`] back, so that it is read again later.
+    pub(crate) fn put_back(&mut self, queue: QueueKey, row: ScheduleRow) {
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
-            self.ahead_total -= backlog.ahead();
+            self.read_ahead_total -= backlog.read_ahead_len();
             backlog.rewind(row);
         }
     }
 
     /// Whether a destination has been failing for so long that it receives only single events as probes.
     pub(crate) fn is_probing(&self, queue: QueueKey) -> bool {
-        self.paces.is_probing(queue)
+        self.breakers.is_probing(queue)
     }
 
     /// Whether a destination's next probe should be an event that was never attempted.
-    pub(crate) fn probes_untried(&self, queue: QueueKey) -> bool {
-        self.paces.probes_untried(queue)
+    pub(crate) fn should_probe_untried(&self, queue: QueueKey) -> bool {
+        self.breakers.should_probe_untried(queue)
     }
 
-    /// Notes that a [`Step::Start`] is about to send `events` events to a destination with these limits. Call this
-    /// before [`Queue::started`].
-    pub(crate) fn pace(&mut self, queue: QueueKey, events: usize, limits: PaceLimits, now: Timestamp) {
-        self.paces.sent(queue, events, limits, now);
+    /// Notes that a [`QueueStep::Start`] is about to send `events` events to a destination with these limits. Call this
+    /// before [`DeliveryQueue::mark_started`].
+    pub(crate) fn record_sent(
+        &mut self,
+        queue: QueueKey,
+        events: usize,
+        limits: PacingLimits,
+        now: Timestamp,
+    ) {
+        self.breakers.record_sent(queue, events, limits, now);
     }
 
     /// Notes the end of a request, which frees its concurrency slots. Its deliveries stay unrecorded until
-    /// [`Queue::recorded`].
-    pub(crate) fn ended(&mut self, queue: QueueKey, slots: usize, result: ExchangeResult, now: Timestamp) {
+    /// [`DeliveryQueue::mark_recorded`].
+    pub(crate) fn finish_request(
+        &mut self,
+        queue: QueueKey,
+        slots: usize,
+        result: ExchangeResult,
+        now: Timestamp,
+    ) {
         self.in_flight.remove(queue, slots);
-        self.paces.ended(queue, result, now);
+        self.breakers.record_result(queue, result, now);
         self.update_state(queue, Some(now));
     }
 
     /// Requeues a delivery that was not sent, or that failed because of another event in its batch. In the second case,
     /// its next batch may be smaller.
-    pub(crate) fn returned(&mut self, queue: QueueKey, returned: ReturnedDelivery) {
+    pub(crate) fn requeue(&mut self, queue: QueueKey, returned: ReturnedDelivery) {
         if let Some(batch_max) = returned.batch_max {
-            let before = self.refused.entry((queue, returned.seq)).or_default();
+            let before = self.rejected.entry((queue, returned.seq)).or_default();
             before.batch_max = Some(batch_max);
-            before.refusals.extend(returned.refusal);
+            before.rejections.extend(returned.rejection);
         }
         if let Some((head, batch_max)) = returned.behind {
-            let before = self.refused.entry((queue, returned.seq)).or_default();
+            let before = self.rejected.entry((queue, returned.seq)).or_default();
             // During an outage, the same event fails first every time, and a smaller batch would not help. If a
             // different event fails this time, the batch itself is the likely cause, so make the next batch smaller.
             if before.behind.replace(head).is_some_and(|earlier| earlier != head) {
                 before.batch_max = Some(batch_max);
             }
         }
-        if let Some(Unrecorded { due, seen_again, .. }) = self.unrecorded.remove(queue, returned.seq) {
+        if let Some(UnrecordedDelivery { due, seen_again, .. }) = self.unrecorded.remove(queue, returned.seq)
+        {
             // A delivery can be sent before it is due, in the same batch as an earlier delivery with its ordering key.
             // If it has become due in the meantime, `seen_again` holds its due time.
-            self.note_due(queue, due.min(seen_again.unwrap_or(NEVER)));
+            self.mark_due(queue, due.min(seen_again.unwrap_or(NEVER)));
         }
     }
 
     /// Notes that a delivery's attempt is recorded: it is in the log, and this node has applied it.
-    pub(crate) fn recorded(&mut self, queue: QueueKey, seq: EventSeq) {
-        self.refused.remove(&(queue, seq));
-        if let Some(Unrecorded {
+    pub(crate) fn mark_recorded(&mut self, queue: QueueKey, seq: EventSeq) {
+        self.rejected.remove(&(queue, seq));
+        if let Some(UnrecordedDelivery {
             seen_again: Some(due),
             ..
         }) = self.unrecorded.remove(queue, seq)
         {
-            self.note_due(queue, due);
+            self.mark_due(queue, due);
         }
     }
 
     /// The number of unrecorded deliveries in a shard.
-    pub(crate) fn unrecorded_in(&self, shard: ShardId) -> usize {
-        self.unrecorded.count_in(shard)
+    pub(crate) fn unrecorded_in_shard(&self, shard: ShardId) -> usize {
+        self.unrecorded.count_in_shard(shard)
     }
 
     /// Whether a shard has an attempt that started more than a second ago and is not recorded yet.
-    pub(crate) fn hangs_in(&self, shard: ShardId, now: Timestamp) -> bool {
-        self.unrecorded.hanging_in(shard, now).next().is_some()
+    pub(crate) fn shard_has_slow_attempt(&self, shard: ShardId, now: Timestamp) -> bool {
+        self.unrecorded.slow_queues_in_shard(shard, now).next().is_some()
     }
 
     /// Whether this destination has an attempt that started more than a second ago and is not recorded yet.
-    pub(crate) fn hangs(&self, queue: QueueKey, now: Timestamp) -> bool {
+    pub(crate) fn has_slow_attempt(&self, queue: QueueKey, now: Timestamp) -> bool {
         self.unrecorded
-            .hanging_in(queue.shard, now)
+            .slow_queues_in_shard(queue.shard, now)
             .any(|hanging| hanging == queue)
     }
 
     /// Whether the limit on unrecorded deliveries is reached, so that no more deliveries may start.
-    pub(crate) fn waits_for_recorder(&self) -> bool {
+    pub(crate) fn is_blocked_on_recorder(&self) -> bool {
         self.unrecorded.count() >= self.bounds.unrecorded
     }
 
     /// The total number of unrecorded deliveries.
-    pub(crate) fn unrecorded(&self) -> usize {
+    pub(crate) fn unrecorded_count(&self) -> usize {
         self.unrecorded.count()
     }
 
@@ -425,10 +444,10 @@ impl Queue {
     /// Returns the earliest due time of a delivery that has not started. Destinations that are held (for example,
     /// paused) are ignored.
     pub(crate) fn oldest_due(&self) -> Option<Timestamp> {
-        self.states.first_head()
+        self.states.earliest_due_time()
     }
 
-    fn wake(&mut self, now: Timestamp) {
+    fn wake_due_backlogs(&mut self, now: Timestamp) {
         while let Some((due, queue)) = self.states.first_waiting() {
             if due > now {
                 return;
@@ -443,20 +462,21 @@ impl Queue {
         let Some(backlog) = self.backlogs.get(&queue) else {
             return;
         };
-        if backlog.head().is_none() {
+        if backlog.first_due_time().is_none() {
             // Drop the empty backlog. A hint recreates it when it is needed, and unrecorded deliveries are tracked
             // separately.
-            self.forget(queue);
+            self.remove_backlog(queue);
             return;
         }
-        let head = backlog.head().filter(|_| !backlog.held);
-        let allowed_at = self.paces.allows_at(queue);
+        let head = backlog.first_due_time().filter(|_| !backlog.held);
+        let allowed_at = self.breakers.next_allowed_at(queue);
         if let Some(due) = head
             && allowed_at > now.unwrap_or(self.now)
             && !self.in_flight.is_full(queue)
         {
             let wake_at = allowed_at.max(due);
-            self.states.put(queue, BacklogState::Waiting, head, Some(wake_at));
+            self.states
+                .set_state(queue, BacklogState::Waiting, head, Some(wake_at));
             return;
         }
         let is_due = |due| match now {
@@ -466,15 +486,15 @@ impl Queue {
         let state = match head {
             None => BacklogState::Idle,
             Some(_) if self.in_flight.is_full(queue) => BacklogState::Full,
-            Some(due) if backlog.ahead() > 0 || is_due(due) => BacklogState::Ready,
+            Some(due) if backlog.read_ahead_len() > 0 || is_due(due) => BacklogState::Ready,
             Some(_) => BacklogState::Waiting,
         };
-        self.states.put(queue, state, head, head);
+        self.states.set_state(queue, state, head, head);
     }
 
-    fn forget(&mut self, queue: QueueKey) {
+    fn remove_backlog(&mut self, queue: QueueKey) {
         if let Some(backlog) = self.backlogs.remove(&queue) {
-            self.ahead_total -= backlog.ahead();
+            self.read_ahead_total -= backlog.read_ahead_len();
         }
         self.states.remove(queue);
     }

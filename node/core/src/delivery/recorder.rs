@@ -31,7 +31,7 @@ use crate::metrics::{DELIVERIES_TOTAL, RETRIES_SCHEDULED_TOTAL};
 /// The approximate size of an attempt's fixed fields in a command.
 const ATTEMPT_BYTES: usize = 256;
 /// The size and count limits of one proposal of attempts. They leave room for published events in the same log entry.
-const PROPOSAL_BYTES_WANTED: usize = ENTRY_BYTES_TARGET / 2;
+const PROPOSAL_BYTES_TARGET: usize = ENTRY_BYTES_TARGET / 2;
 const PROPOSAL_ATTEMPTS_MAX: usize = 1024;
 /// The maximum number of non-urgent proposals in flight. Their order does not matter.
 const PROPOSALS_MAX: usize = 4;
@@ -40,7 +40,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// How long attempts are collected before they are proposed. The leader may then delay the proposal for up to this long
 /// again. If the node crashes, the deliveries whose attempts were still waiting are sent again.
-const COLLECT: Duration = Duration::from_millis(50);
+const BATCH_WINDOW: Duration = Duration::from_millis(50);
 /// The timeout of one wait for this node to apply a proposal. The wait is repeated after a timeout.
 const APPLY_WAIT: Duration = Duration::from_secs(5);
 
@@ -52,11 +52,11 @@ pub(crate) struct CompletedAttempt {
 }
 
 /// The deliveries whose attempts this node has applied.
-pub(crate) type Recorded = Vec<(QueueKey, EventSeq)>;
+pub(crate) type RecordedDeliveries = Vec<(QueueKey, EventSeq)>;
 
-enum Input {
+enum RecorderInput {
     Attempts(Vec<CompletedAttempt>, ProposalUrgency),
-    Hurry(bool),
+    SetUrgent(bool),
 }
 
 /// Sends completed attempts to the recorder, which runs until all handles are dropped.
@@ -65,58 +65,58 @@ pub(crate) struct RecorderHandle {
     // This channel is bounded in practice, because the queue allows at most `delivery.unrecorded_max` unrecorded
     // deliveries. Sending fails only if the recorder was aborted. The process is then exiting, and another node will
     // repeat the attempts.
-    inputs: UnboundedSender<Input>,
+    inputs: UnboundedSender<RecorderInput>,
 }
 
 impl RecorderHandle {
     /// Records the attempts of one request. Urgent attempts are recorded in the order of the calls.
     pub(crate) fn record(&self, attempts: Vec<CompletedAttempt>, urgency: ProposalUrgency) {
-        self.inputs.send(Input::Attempts(attempts, urgency)).ok();
+        self.inputs.send(RecorderInput::Attempts(attempts, urgency)).ok();
     }
 
     /// Sets whether all attempts are urgent, including those that are already waiting.
-    pub(crate) fn hurry(&self, hurries: bool) {
-        self.inputs.send(Input::Hurry(hurries)).ok();
+    pub(crate) fn set_urgent(&self, all_urgent: bool) {
+        self.inputs.send(RecorderInput::SetUrgent(all_urgent)).ok();
     }
 }
 
-/// Returns a handle, and the recorder's future, which the caller must spawn. The recorder calls `recorded` each time a
+/// Returns a handle, and the recorder's future, which the caller must spawn. The recorder calls `on_recorded` each time a
 /// proposal of attempts has been recorded. It exits when all handles are dropped and all attempts are recorded.
 pub(crate) fn new(
     replica: Replica,
-    recorded: impl Fn(Recorded) + Clone + Send + 'static,
+    on_recorded: impl Fn(RecordedDeliveries) + Clone + Send + 'static,
 ) -> (RecorderHandle, impl Future<Output = ()> + Send + 'static) {
     let (inputs, inbox) = unbounded_channel();
-    (RecorderHandle { inputs }, run(replica, recorded, inbox))
+    (RecorderHandle { inputs }, run(replica, on_recorded, inbox))
 }
 
 async fn run(
     replica: Replica,
-    recorded: impl Fn(Recorded) + Clone + Send + 'static,
-    mut inbox: UnboundedReceiver<Input>,
+    on_recorded: impl Fn(RecordedDeliveries) + Clone + Send + 'static,
+    mut inbox: UnboundedReceiver<RecorderInput>,
 ) {
-    let mut pending = Pending::default();
+    let mut pending = PendingAttempts::default();
     let (mut proposing, mut applying) = (JoinSet::new(), JoinSet::new());
     let mut is_open = true;
     loop {
         while let Some((attempts, urgency)) = pending.next_proposal(Instant::now()) {
             let replica = replica.clone();
-            proposing.spawn(async move { (urgency, record(&replica, attempts, urgency).await) });
+            proposing.spawn(async move { (urgency, propose_with_retry(&replica, attempts, urgency).await) });
         }
         let due = pending.next_due();
         tokio::select! {
             input = inbox.recv(), if is_open => match input {
-                Some(Input::Attempts(mut attempts, urgency)) => {
+                Some(RecorderInput::Attempts(mut attempts, urgency)) => {
                     if faulty::is_enabled(InjectedBug::LoseOutcome) {
-                        let lost = attempts.extract_if(.., |one| one.attempt.delivery.seq.index.is_multiple_of(50));
-                        recorded(lost.map(|one| (one.queue, one.attempt.delivery.seq)).collect());
+                        let lost = attempts.extract_if(.., |completed| completed.attempt.delivery.seq.index.is_multiple_of(50));
+                        on_recorded(lost.map(|completed| (completed.queue, completed.attempt.delivery.seq)).collect());
                     }
                     pending.add(attempts, urgency, Instant::now());
                 }
-                Some(Input::Hurry(hurries)) => pending.hurry(hurries),
+                Some(RecorderInput::SetUrgent(all_urgent)) => pending.set_urgent(all_urgent),
                 None => {
                     is_open = false;
-                    pending.hurry(true);
+                    pending.set_urgent(true);
                 }
             },
             () = async { sleep_until(due.unwrap_or_else(Instant::now)).await }, if due.is_some() => {}
@@ -126,11 +126,11 @@ async fn run(
                 let Some((urgency, (index, deliveries))) = propagate_panic(task) else { return };
                 // Allow the next proposal right away. It does not need to wait until this node has applied the current
                 // proposal.
-                pending.proposed(urgency);
-                let (replica, recorded) = (replica.clone(), recorded.clone());
+                pending.finish_proposal(urgency);
+                let (replica, on_recorded) = (replica.clone(), on_recorded.clone());
                 applying.spawn(async move {
                     if await_applied(&replica, index).await {
-                        recorded(deliveries);
+                        on_recorded(deliveries);
                     }
                 });
             }
@@ -142,35 +142,35 @@ async fn run(
 
 /// Holds the attempts that have not been proposed yet, and decides when to propose them.
 #[derive(Default)]
-struct Pending {
+struct PendingAttempts {
     urgent: VecDeque<CompletedAttempt>,
     /// At most one proposal of urgent attempts is in flight, which preserves their order.
     is_proposing_urgent: bool,
     others: VecDeque<CompletedAttempt>,
     others_due: Option<Instant>,
     others_in_flight: usize,
-    hurries: bool,
+    all_urgent: bool,
     /// Whether to send an urgent proposal even if there are no urgent attempts. An urgent proposal makes the leader
     /// stop delaying the non-urgent ones.
-    nudges: bool,
+    needs_flush: bool,
 }
 
-impl Pending {
+impl PendingAttempts {
     fn add(&mut self, attempts: Vec<CompletedAttempt>, urgency: ProposalUrgency, now: Instant) {
-        if urgency == ProposalUrgency::Now || self.hurries {
+        if urgency == ProposalUrgency::Now || self.all_urgent {
             self.urgent.extend(attempts);
         } else if !attempts.is_empty() {
             self.others.extend(attempts);
-            self.others_due.get_or_insert(now + COLLECT);
+            self.others_due.get_or_insert(now + BATCH_WINDOW);
         }
     }
 
-    fn hurry(&mut self, hurries: bool) {
-        self.hurries = hurries;
-        if hurries {
+    fn set_urgent(&mut self, all_urgent: bool) {
+        self.all_urgent = all_urgent;
+        if all_urgent {
             self.urgent.append(&mut self.others);
             self.others_due = None;
-            self.nudges = self.others_in_flight > 0;
+            self.needs_flush = self.others_in_flight > 0;
         }
     }
 
@@ -179,8 +179,8 @@ impl Pending {
     }
 
     fn next_proposal(&mut self, now: Instant) -> Option<(Vec<CompletedAttempt>, ProposalUrgency)> {
-        if !self.is_proposing_urgent && (self.nudges || !self.urgent.is_empty()) {
-            (self.is_proposing_urgent, self.nudges) = (true, false);
+        if !self.is_proposing_urgent && (self.needs_flush || !self.urgent.is_empty()) {
+            (self.is_proposing_urgent, self.needs_flush) = (true, false);
             return Some((take_proposal(&mut self.urgent), ProposalUrgency::Now));
         }
         self.next_due()
@@ -191,7 +191,7 @@ impl Pending {
         Some((attempts, ProposalUrgency::CanWait))
     }
 
-    fn proposed(&mut self, urgency: ProposalUrgency) {
+    fn finish_proposal(&mut self, urgency: ProposalUrgency) {
         match urgency {
             ProposalUrgency::Now => self.is_proposing_urgent = false,
             ProposalUrgency::CanWait => self.others_in_flight -= 1,
@@ -204,8 +204,8 @@ fn take_proposal(waiting: &mut VecDeque<CompletedAttempt>) -> Vec<CompletedAttem
     let mut bytes = 0;
     let mut taken = Vec::new();
     while let Some(completed) = waiting.front() {
-        bytes += size(&completed.attempt);
-        if taken.len() == PROPOSAL_ATTEMPTS_MAX || (bytes > PROPOSAL_BYTES_WANTED && !taken.is_empty()) {
+        bytes += estimate_size(&completed.attempt);
+        if taken.len() == PROPOSAL_ATTEMPTS_MAX || (bytes > PROPOSAL_BYTES_TARGET && !taken.is_empty()) {
             break;
         }
         taken.extend(waiting.pop_front());
@@ -214,27 +214,27 @@ fn take_proposal(waiting: &mut VecDeque<CompletedAttempt>) -> Vec<CompletedAttem
 }
 
 /// Returns the approximate size of an attempt in a command. It counts every field whose length can vary.
-fn size(attempt: &Attempt) -> usize {
+fn estimate_size(attempt: &Attempt) -> usize {
     let observed = |observed: &Observed| ATTEMPT_BYTES + observed.excerpt.len() + observed.detail.len();
-    let why = match &attempt.outcome {
+    let reason = match &attempt.outcome {
         Outcome::Failed(failure) => failure.why.len(),
         Outcome::Delivered => 0,
     };
-    let refusals = attempt.rejections.iter();
-    let refusals = refusals.map(|refusal| observed(&refusal.observed) + refusal.failure.why.len());
+    let rejections = attempt.rejections.iter();
+    let rejections = rejections.map(|rejection| observed(&rejection.observed) + rejection.failure.why.len());
     let transformed = attempt.transformed.as_ref();
     observed(&attempt.observed)
-        + why
-        + refusals.sum::<usize>()
+        + reason
+        + rejections.sum::<usize>()
         + attempt.event_type.as_ref().map_or(0, |name| name.as_str().len())
         + transformed.map_or(0, |sent| sent.body.bytes.len() + sent.request.bytes.len())
 }
 
 /// Builds the commands that record `attempts`. The attempts must be sorted by partition.
-fn commands(attempts: &[CompletedAttempt]) -> Vec<Command> {
+fn build_commands(attempts: &[CompletedAttempt]) -> Vec<Command> {
     let partition = |completed: &CompletedAttempt| completed.attempt.delivery.partition;
-    let of_partitions = attempts.chunk_by(|one, next| partition(one) == partition(next));
-    let of_commands = of_partitions.flat_map(|attempts| attempts.chunks(COMMAND_ATTEMPTS_MAX));
+    let by_partition = attempts.chunk_by(|completed, next| partition(completed) == partition(next));
+    let chunks = by_partition.flat_map(|attempts| attempts.chunks(COMMAND_ATTEMPTS_MAX));
     let command = |attempts: &[CompletedAttempt]| RecordAttempts {
         partition: partition(&attempts[0]),
         attempts: attempts
@@ -242,26 +242,26 @@ fn commands(attempts: &[CompletedAttempt]) -> Vec<Command> {
             .map(|completed| completed.attempt.clone())
             .collect(),
     };
-    of_commands.map(command).map(Command::RecordAttempts).collect()
+    chunks.map(command).map(Command::RecordAttempts).collect()
 }
 
 /// Proposes the attempts, and repeats the proposal until it succeeds. Repeating is safe, because the state machine
 /// ignores duplicates.
-async fn record(
+async fn propose_with_retry(
     replica: &Replica,
     mut attempts: Vec<CompletedAttempt>,
     urgency: ProposalUrgency,
-) -> (LogIndex, Recorded) {
+) -> (LogIndex, RecordedDeliveries) {
     // The sort is stable, so the attempts of each ordering key keep their order.
     attempts.sort_by_cached_key(|completed| completed.attempt.delivery.partition);
     let mut pause = PAUSE_MIN;
     loop {
-        match replica.propose_all(commands(&attempts), urgency).await {
+        match replica.propose_all(build_commands(&attempts), urgency).await {
             Ok(proposed) => {
                 let mut results = Vec::with_capacity(attempts.len());
                 for response in proposed.responses {
-                    if let Response::Attempts(of_command) = response {
-                        results.extend(of_command);
+                    if let Response::Attempts(command_results) = response {
+                        results.extend(command_results);
                     } else {
                         warn!(
                             ?response,
@@ -271,8 +271,10 @@ async fn record(
                     }
                 }
                 if results.len() == attempts.len() {
-                    count(&attempts, &results);
-                    let deliveries = attempts.iter().map(|one| (one.queue, one.attempt.delivery.seq));
+                    record_metrics(&attempts, &results);
+                    let deliveries = attempts
+                        .iter()
+                        .map(|completed| (completed.queue, completed.attempt.delivery.seq));
                     return (proposed.token.index, deliveries.collect());
                 }
             }
@@ -297,7 +299,7 @@ async fn await_applied(replica: &Replica, index: LogIndex) -> bool {
     }
 }
 
-fn count(attempts: &[CompletedAttempt], results: &[RecordResult]) {
+fn record_metrics(attempts: &[CompletedAttempt], results: &[RecordResult]) {
     for (completed, result) in attempts.iter().zip(results) {
         // `Repeated` means that an earlier proposal already recorded the attempt, but the response to that proposal was
         // lost.

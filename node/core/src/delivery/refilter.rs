@@ -17,32 +17,32 @@ use pushrail_model::route::{NOTICE_PREFIX, Pattern, Route};
 use pushrail_raft::replica::Replica;
 use pushrail_scripts::{ScriptError, ScriptEvent, ScriptRunner};
 
-use crate::delivery::outgoing::{Withheld, unreadable};
-use crate::delivery::sealing::Sealing;
+use crate::delivery::encryption::EventEncryption;
+use crate::delivery::outgoing::{WithholdReason, unreadable_error};
 use crate::keyring::Keyring;
 use crate::transform;
 
 /// Whether an attempt of this delivery runs the filters.
-pub(super) fn applies(due: &DueDelivery) -> bool {
+pub(super) fn is_needed(due: &DueDelivery) -> bool {
     due.delivery.filtering == FilteringState::Pending
         && due.event.new.filter_error(due.destination.number).is_some()
 }
 
 /// Returns the deliveries that must not be sent, each with its index in `batch` and the reason.
-pub(super) async fn withheld(
+pub(super) async fn find_withheld(
     (replica, scripts, keyring): (&Replica, &ScriptRunner, &Keyring),
     tenant: &str,
     queue: QueueKey,
     batch: &[DueDelivery],
-) -> Vec<(usize, Withheld)> {
+) -> Vec<(usize, WithholdReason)> {
     let view = replica.view();
     let routes = tokio::task::spawn_blocking(move || destination_routes(&view, queue)).await;
-    let (mut withheld, mut places, mut events) = (Vec::new(), Vec::new(), Vec::new());
-    for (place, due) in batch.iter().enumerate().filter(|(_, due)| applies(due)) {
+    let (mut withheld, mut indexes, mut events) = (Vec::new(), Vec::new(), Vec::new());
+    for (index, due) in batch.iter().enumerate().filter(|(_, due)| is_needed(due)) {
         let Ok(Ok(routes)) = &routes else {
             withheld.push((
-                place,
-                Withheld::Unavailable(
+                index,
+                WithholdReason::Unavailable(
                     "the routes cannot be read, so the event cannot be checked against their filters"
                         .to_owned(),
                 ),
@@ -51,39 +51,39 @@ pub(super) async fn withheld(
         };
         let matching = || {
             let active = routes.iter().filter(|route| !route.disabled);
-            active.filter(|route| has_type(route, &due.event.new))
+            active.filter(|route| matches_event_type(route, &due.event.new))
         };
         if matching().any(|route| route.filter.is_empty()) {
             continue;
         }
         let filters: Vec<Arc<str>> = matching().map(|route| route.filter.as_str().into()).collect();
         if filters.is_empty() {
-            withheld.push((place, Withheld::Excluded));
+            withheld.push((index, WithholdReason::Excluded));
             continue;
         }
-        match script_event(keyring, due) {
+        match to_script_event(keyring, due) {
             Ok(event) => {
-                places.push((place, due.event.new.payload.is_sealed()));
+                indexes.push((index, due.event.new.payload.is_sealed()));
                 events.push((event, filters));
             }
-            Err(why) => withheld.push((place, why)),
+            Err(reason) => withheld.push((index, reason)),
         }
     }
     if !events.is_empty() {
-        for ((place, is_private), results) in
-            places.into_iter().zip(scripts.run_filters(tenant, events).await)
+        for ((index, is_private), results) in
+            indexes.into_iter().zip(scripts.run_filters(tenant, events).await)
         {
-            withheld.extend(conclude(results, is_private).map(|why| (place, why)));
+            withheld.extend(combine_filter_results(results, is_private).map(|reason| (index, reason)));
         }
     }
     // A route that is switched off may select the event once it is switched on again, so keep the dead letter.
     let routes = routes.ok().and_then(Result::ok).unwrap_or_default();
-    for (place, why) in &mut withheld {
-        let is_off = |route: &&Route| route.disabled && has_type(route, &batch[*place].event.new);
-        if matches!(why, Withheld::Excluded)
+    for (index, reason) in &mut withheld {
+        let is_off = |route: &&Route| route.disabled && matches_event_type(route, &batch[*index].event.new);
+        if matches!(reason, WithholdReason::Excluded)
             && let Some(route) = routes.iter().find(is_off)
         {
-            *why = Withheld::FilterFailed(format!(
+            *reason = WithholdReason::FilterFailed(format!(
                 "route {} is switched off; switch it on, and then replay the event",
                 route.id
             ));
@@ -104,7 +104,7 @@ fn destination_routes(view: &dyn StoreReader, queue: QueueKey) -> Result<Vec<Rou
 
 /// Whether a route matches an event's type. A notice (one of Pushrail's own events) matches only patterns that
 /// subscribe to notices explicitly, just as when it is published.
-fn has_type(route: &Route, event: &NewEvent) -> bool {
+fn matches_event_type(route: &Route, event: &NewEvent) -> bool {
     let is_notice = event.is_notice();
     let matches = |pattern: &Pattern| {
         (!is_notice || pattern.as_str().starts_with(NOTICE_PREFIX)) && pattern.matches(&event.event_type)
@@ -113,29 +113,35 @@ fn has_type(route: &Route, event: &NewEvent) -> bool {
 }
 
 /// Returns the event as filters receive it: with its published payload, and without an id.
-fn script_event(keyring: &Keyring, due: &DueDelivery) -> Result<ScriptEvent, Withheld> {
-    let sealing = Sealing::of(keyring, due).map_err(|locked| Withheld::Unavailable(locked.to_string()))?;
-    let payload = sealing.open(&due.event.new.payload).ok_or_else(unreadable)?;
+fn to_script_event(keyring: &Keyring, due: &DueDelivery) -> Result<ScriptEvent, WithholdReason> {
+    let sealing = EventEncryption::for_delivery(keyring, due)
+        .map_err(|locked| WithholdReason::Unavailable(locked.to_string()))?;
+    let payload = sealing
+        .decode_payload(&due.event.new.payload)
+        .ok_or_else(unreadable_error)?;
     Ok(ScriptEvent {
         id: String::new(),
-        ..transform::script_event(&due.event, payload)
+        ..transform::to_script_event(&due.event, payload)
     })
 }
 
 /// Combines the results of an event's filters. Returns `None` if the event is to be sent.
-fn conclude(results: Vec<Result<bool, ScriptError>>, is_private: bool) -> Option<Withheld> {
+fn combine_filter_results(
+    results: Vec<Result<bool, ScriptError>>,
+    is_private: bool,
+) -> Option<WithholdReason> {
     let mut failed = None;
     let mut unavailable = None;
     for result in results {
         match result {
             Ok(true) => return None,
             Ok(false) => {}
-            Err(ScriptError::Unavailable(why)) => unavailable = Some(Withheld::Unavailable(why)),
+            Err(ScriptError::Unavailable(reason)) => unavailable = Some(WithholdReason::Unavailable(reason)),
             // For a private event, keep only the summary of the error, because the full message may quote the payload.
-            Err(ScriptError::Failed { summary: what, .. }) if is_private => failed = failed.or(Some(what)),
+            Err(ScriptError::Failed { summary, .. }) if is_private => failed = failed.or(Some(summary)),
             Err(error) => failed = failed.or(Some(error.to_string())),
         }
     }
-    let failed = failed.map(Withheld::FilterFailed);
-    Some(unavailable.or(failed).unwrap_or(Withheld::Excluded))
+    let failed = failed.map(WithholdReason::FilterFailed);
+    Some(unavailable.or(failed).unwrap_or(WithholdReason::Excluded))
 }

@@ -14,13 +14,13 @@ use pushrail_model::shard::Partition;
 /// Identifies a tenant by its partition and number, as the keys in the store do.
 type TenantKey = (Partition, TenantNo);
 
-fn tenant_of(queue: QueueKey) -> TenantKey {
+fn tenant_key(queue: QueueKey) -> TenantKey {
     (queue.shard.partition(), queue.tenant)
 }
 
 /// The node's concurrency slots that are in use: in total, by tenant and by destination.
 #[derive(Debug, Default)]
-pub(crate) struct InFlight {
+pub(crate) struct InFlightSlots {
     total: usize,
     tenants: HashMap<TenantKey, usize>,
     destinations: HashMap<QueueKey, DestinationSlots>,
@@ -32,11 +32,11 @@ struct DestinationSlots {
     concurrency: usize,
 }
 
-impl InFlight {
+impl InFlightSlots {
     /// Counts a new request that uses `slots` slots. Its destination allows `concurrency` requests at a time.
     pub(crate) fn add(&mut self, queue: QueueKey, concurrency: usize, slots: usize) {
         self.total += slots;
-        *self.tenants.entry(tenant_of(queue)).or_default() += slots;
+        *self.tenants.entry(tenant_key(queue)).or_default() += slots;
         let destination = self.destinations.entry(queue).or_insert(DestinationSlots {
             in_flight: 0,
             concurrency,
@@ -47,7 +47,7 @@ impl InFlight {
 
     /// Frees the slots of a request that has ended.
     pub(crate) fn remove(&mut self, queue: QueueKey, slots: usize) {
-        let tenant = tenant_of(queue);
+        let tenant = tenant_key(queue);
         self.total -= slots;
         if let Some(in_flight) = self.tenants.get_mut(&tenant) {
             *in_flight -= slots;
@@ -76,13 +76,13 @@ impl InFlight {
             .is_some_and(|destination| destination.in_flight >= destination.concurrency)
     }
 
-    fn at(&self, queue: QueueKey) -> usize {
+    fn used_by_destination(&self, queue: QueueKey) -> usize {
         self.destinations
             .get(&queue)
             .map_or(0, |destination| destination.in_flight)
     }
 
-    fn of(&self, tenant: TenantKey) -> usize {
+    fn used_by_tenant(&self, tenant: TenantKey) -> usize {
         self.tenants.get(&tenant).copied().unwrap_or(0)
     }
 }
@@ -90,65 +90,67 @@ impl InFlight {
 /// The ready destinations, in round-robin order.
 #[derive(Debug, Default)]
 pub(crate) struct RoundRobin {
-    order: Rotation<TenantKey>,
-    tenants: HashMap<TenantKey, Rotation<QueueKey>>,
+    order: InsertionOrderSet<TenantKey>,
+    tenants: HashMap<TenantKey, InsertionOrderSet<QueueKey>>,
 }
 
 impl RoundRobin {
     /// Adds a destination that has a delivery to start. If the destination is already present, it keeps its position.
-    pub(crate) fn join(&mut self, queue: QueueKey) {
-        let tenant = tenant_of(queue);
-        self.order.join(tenant);
-        self.tenants.entry(tenant).or_default().join(queue);
+    pub(crate) fn insert(&mut self, queue: QueueKey) {
+        let tenant = tenant_key(queue);
+        self.order.insert(tenant);
+        self.tenants.entry(tenant).or_default().insert(queue);
     }
 
     /// Removes a destination.
-    pub(crate) fn leave(&mut self, queue: QueueKey) {
-        let tenant = tenant_of(queue);
+    pub(crate) fn remove(&mut self, queue: QueueKey) {
+        let tenant = tenant_key(queue);
         if let Some(destinations) = self.tenants.get_mut(&tenant) {
-            destinations.leave(&queue);
+            destinations.remove(&queue);
             if destinations.is_empty() {
                 self.tenants.remove(&tenant);
-                self.order.leave(&tenant);
+                self.order.remove(&tenant);
             }
         }
     }
 
     /// Returns the next destination in round-robin order that may start a request. `slots` is the node's concurrency
     /// limit.
-    pub(crate) fn next(&self, in_flight: &InFlight, slots: usize) -> Option<QueueKey> {
+    pub(crate) fn next_eligible(&self, in_flight: &InFlightSlots, slots: usize) -> Option<QueueKey> {
         let free = slots.saturating_sub(in_flight.total());
         // This search is short. A tenant is skipped only if it uses at least as many slots as the node has free, and
         // only a few tenants can be using that many at the same time.
         self.order
             .iter()
-            .filter(|tenant| in_flight.of(**tenant) < free)
+            .filter(|tenant| in_flight.used_by_tenant(**tenant) < free)
             .find_map(|tenant| {
-                let left = free - in_flight.of(*tenant);
+                let remaining = free - in_flight.used_by_tenant(*tenant);
                 let mut destinations = self.tenants.get(tenant)?.iter();
-                destinations.find(|queue| in_flight.at(**queue) < left).copied()
+                destinations
+                    .find(|queue| in_flight.used_by_destination(**queue) < remaining)
+                    .copied()
             })
     }
 
     /// Moves a destination and its tenant to the end of the round-robin order.
-    pub(crate) fn served(&mut self, queue: QueueKey) {
-        let tenant = tenant_of(queue);
-        self.order.move_back(tenant);
+    pub(crate) fn mark_served(&mut self, queue: QueueKey) {
+        let tenant = tenant_key(queue);
+        self.order.move_to_back(tenant);
         if let Some(destinations) = self.tenants.get_mut(&tenant) {
-            destinations.move_back(queue);
+            destinations.move_to_back(queue);
         }
     }
 }
 
 /// A set that iterates over its members in insertion order.
 #[derive(Debug)]
-struct Rotation<T> {
+struct InsertionOrderSet<T> {
     by_number: BTreeMap<u64, T>,
     numbers: HashMap<T, u64>,
     last_number: u64,
 }
 
-impl<T> Default for Rotation<T> {
+impl<T> Default for InsertionOrderSet<T> {
     fn default() -> Self {
         Self {
             by_number: BTreeMap::new(),
@@ -158,8 +160,8 @@ impl<T> Default for Rotation<T> {
     }
 }
 
-impl<T: Copy + Eq + std::hash::Hash> Rotation<T> {
-    fn join(&mut self, member: T) {
+impl<T: Copy + Eq + std::hash::Hash> InsertionOrderSet<T> {
+    fn insert(&mut self, member: T) {
         if !self.numbers.contains_key(&member) {
             self.last_number += 1;
             self.numbers.insert(member, self.last_number);
@@ -167,15 +169,15 @@ impl<T: Copy + Eq + std::hash::Hash> Rotation<T> {
         }
     }
 
-    fn leave(&mut self, member: &T) -> bool {
+    fn remove(&mut self, member: &T) -> bool {
         self.numbers
             .remove(member)
             .is_some_and(|number| self.by_number.remove(&number).is_some())
     }
 
-    fn move_back(&mut self, member: T) {
-        if self.leave(&member) {
-            self.join(member);
+    fn move_to_back(&mut self, member: T) {
+        if self.remove(&member) {
+            self.insert(member);
         }
     }
 

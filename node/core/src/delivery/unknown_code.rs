@@ -6,19 +6,25 @@ use pushrail_machine::query;
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_model::outcome::{Cause, Outcome};
 
-use crate::delivery::attempt::{AttemptContext, Job};
+use crate::delivery::attempt::{AttemptBatch, AttemptContext};
 
 /// Whether any of these deliveries has failed with an unknown error twice in a row: just now, and in its previous
 /// attempt or batch.
-pub(super) async fn repeats(context: &AttemptContext, job: &Job, failed: &[&DueDelivery]) -> bool {
-    let mut refusals = failed
+pub(super) async fn is_repeated(
+    context: &AttemptContext,
+    job: &AttemptBatch,
+    failed: &[&DueDelivery],
+) -> bool {
+    let mut rejections = failed
         .iter()
-        .filter_map(|due| job.refusals.get(&due.event.id.seq)?.last());
-    if refusals.any(|refusal| refusal.failure.cause == Cause::Unknown) {
+        .filter_map(|due| job.rejections.get(&due.event.id.seq)?.last());
+    if rejections.any(|rejection| rejection.failure.cause == Cause::Unknown) {
         return true;
     }
     let retried = failed.iter().filter(|due| due.delivery.attempts_made > 0);
-    let retried: Vec<_> = retried.map(|due| (job.key(due), due.delivery.clone())).collect();
+    let retried: Vec<_> = retried
+        .map(|due| (job.delivery_key(due), due.delivery.clone()))
+        .collect();
     let view = context.replica.view();
     let found = tokio::task::spawn_blocking(move || {
         let last = retried.iter().filter_map(|(key, delivery)| {

@@ -11,11 +11,11 @@ use pushrail_model::time::{Span, Timestamp};
 /// attempts. Most attempts are much faster than this, so the handover is usually quick. A hanging attempt can delay the
 /// handover until the attempt times out, so this node keeps delivering to the shard's other destinations in the
 /// meantime.
-const HANGING: Span = Span::from_secs(1);
+const SLOW_ATTEMPT_THRESHOLD: Span = Span::from_secs(1);
 
 /// A delivery that was started and is not recorded yet.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Unrecorded {
+pub(crate) struct UnrecordedDelivery {
     /// The delivery's due time when it was started.
     pub(crate) due: Timestamp,
     /// When the delivery was started.
@@ -28,8 +28,8 @@ pub(crate) struct Unrecorded {
 /// All unrecorded deliveries, counted by shard.
 #[derive(Debug, Default)]
 pub(crate) struct UnrecordedDeliveries {
-    all: HashMap<(QueueKey, EventSeq), Unrecorded>,
-    in_shard: HashMap<ShardId, usize>,
+    all: HashMap<(QueueKey, EventSeq), UnrecordedDelivery>,
+    count_by_shard: HashMap<ShardId, usize>,
     // The deliveries in `all`, sorted by shard and start time.
     by_age: BTreeSet<(ShardId, Timestamp, QueueKey, EventSeq)>,
 }
@@ -37,7 +37,7 @@ pub(crate) struct UnrecordedDeliveries {
 impl UnrecordedDeliveries {
     /// Adds a delivery that starts now.
     pub(crate) fn insert(&mut self, queue: QueueKey, seq: EventSeq, due: Timestamp, now: Timestamp) {
-        let delivery = Unrecorded {
+        let delivery = UnrecordedDelivery {
             due,
             started: now,
             seen_again: None,
@@ -46,14 +46,18 @@ impl UnrecordedDeliveries {
             Some(before) => {
                 self.by_age.remove(&(queue.shard, before.started, queue, seq));
             }
-            None => *self.in_shard.entry(queue.shard).or_default() += 1,
+            None => *self.count_by_shard.entry(queue.shard).or_default() += 1,
         }
         self.by_age.insert((queue.shard, now, queue, seq));
     }
 
-    /// Returns the destinations in a shard whose attempts have been unrecorded for longer than `HANGING`. A destination
+    /// Returns the destinations in a shard whose attempts have been unrecorded for longer than `SLOW_ATTEMPT_THRESHOLD`. A destination
     /// appears once for each such attempt.
-    pub(crate) fn hanging_in(&self, shard: ShardId, now: Timestamp) -> impl Iterator<Item = QueueKey> + '_ {
+    pub(crate) fn slow_queues_in_shard(
+        &self,
+        shard: ShardId,
+        now: Timestamp,
+    ) -> impl Iterator<Item = QueueKey> + '_ {
         let first = QueueKey {
             shard,
             tenant: TenantNo(0),
@@ -61,13 +65,15 @@ impl UnrecordedDeliveries {
         };
         self.by_age
             .range((shard, Timestamp::ZERO, first, EventSeq::ZERO)..)
-            .take_while(move |(of, started, ..)| *of == shard && started.plus(HANGING) <= now)
+            .take_while(move |(entry_shard, started, ..)| {
+                *entry_shard == shard && started.plus(SLOW_ATTEMPT_THRESHOLD) <= now
+            })
             .map(|(_, _, queue, _)| *queue)
     }
 
     /// Notes that the queue has read a row of this delivery. Returns `true` if the delivery has already started and is
     /// not recorded yet, in which case it must not be started again.
-    pub(crate) fn note_row(&mut self, queue: QueueKey, seq: EventSeq, due: Timestamp) -> bool {
+    pub(crate) fn mark_seen_again(&mut self, queue: QueueKey, seq: EventSeq, due: Timestamp) -> bool {
         match self.all.get_mut(&(queue, seq)) {
             Some(delivery) => {
                 delivery.seen_again = Some(due);
@@ -83,13 +89,13 @@ impl UnrecordedDeliveries {
     }
 
     /// Removes a delivery that was recorded or requeued.
-    pub(crate) fn remove(&mut self, queue: QueueKey, seq: EventSeq) -> Option<Unrecorded> {
+    pub(crate) fn remove(&mut self, queue: QueueKey, seq: EventSeq) -> Option<UnrecordedDelivery> {
         let delivery = self.all.remove(&(queue, seq))?;
         self.by_age.remove(&(queue.shard, delivery.started, queue, seq));
-        if let Some(count) = self.in_shard.get_mut(&queue.shard) {
+        if let Some(count) = self.count_by_shard.get_mut(&queue.shard) {
             *count -= 1;
             if *count == 0 {
-                self.in_shard.remove(&queue.shard);
+                self.count_by_shard.remove(&queue.shard);
             }
         }
         Some(delivery)
@@ -101,7 +107,7 @@ impl UnrecordedDeliveries {
     }
 
     /// The number of unrecorded deliveries in one shard.
-    pub(crate) fn count_in(&self, shard: ShardId) -> usize {
-        self.in_shard.get(&shard).copied().unwrap_or(0)
+    pub(crate) fn count_in_shard(&self, shard: ShardId) -> usize {
+        self.count_by_shard.get(&shard).copied().unwrap_or(0)
     }
 }

@@ -39,31 +39,31 @@ pub(crate) fn decide(outcome: &Outcome, input: &VerdictInput<'_>) -> Verdict {
         Outcome::Delivered => Verdict::Settle,
         Outcome::Failed(failure) => match failure.class {
             FailureClass::Permanent => Verdict::DeadLetter(DeathReason::Permanent),
-            FailureClass::Transient => retry(failure, input),
+            FailureClass::Transient => decide_retry(failure, input),
         },
     }
 }
 
-fn retry(failure: &Failure, input: &VerdictInput<'_>) -> Verdict {
+fn decide_retry(failure: &Failure, input: &VerdictInput<'_>) -> Verdict {
     let policy = input.policy;
     let Some(delay) = policy.delay(input.number, input.jitter) else {
         return Verdict::DeadLetter(DeathReason::AttemptsExhausted);
     };
-    let left = Span(policy.window.0.saturating_sub(input.window_used.0));
+    let remaining = Span(policy.window.0.saturating_sub(input.window_used.0));
     let margin = Span(policy.window.0 / 10).min(MARGIN_MAX);
-    let last = Span(left.0.saturating_sub(margin.0));
+    let last = Span(remaining.0.saturating_sub(margin.0));
     // If the receiver requested a delay that fits in the retry window, wait that long, or for the policy's delay if
     // that is longer. If the receiver requested no delay but the failure is a signal to slow down, wait at least the
     // policy's minimum delay.
     let after = match input.retry_after {
         // The requested delay is too long for the retry window, so schedule one last attempt shortly before the window
         // ends. This happens only once, because the time left (`last`) is zero after that attempt.
-        Some(asked) if asked > last && last > delay => last,
-        Some(asked) => delay.max(asked),
+        Some(requested) if requested > last && last > delay => last,
+        Some(requested) => delay.max(requested),
         None if failure.slow_down => delay.max(policy.min_delay),
         None => delay,
     };
-    if after > left {
+    if after > remaining {
         return Verdict::DeadLetter(DeathReason::WindowExhausted);
     }
     Verdict::Retry {
@@ -74,13 +74,13 @@ fn retry(failure: &Failure, input: &VerdictInput<'_>) -> Verdict {
 }
 
 /// Returns whether a delivery has used up its retry window.
-pub(crate) fn window_is_over(due: &DueDelivery, now: Timestamp) -> bool {
-    window_used(&due.delivery, &due.destination, now) > due.destination.spec.retry.window
+pub(crate) fn is_retry_window_over(due: &DueDelivery, now: Timestamp) -> bool {
+    retry_window_used(&due.delivery, &due.destination, now) > due.destination.spec.retry.window
 }
 
 /// Returns how much of its retry window a delivery has used at `now`. The window is paused while the destination is
 /// paused or disabled.
-pub(crate) fn window_used(delivery: &Delivery, destination: &Destination, now: Timestamp) -> Span {
+pub(crate) fn retry_window_used(delivery: &Delivery, destination: &Destination, now: Timestamp) -> Span {
     let held = destination
         .total_held_time(now)
         .0
@@ -90,7 +90,7 @@ pub(crate) fn window_used(delivery: &Delivery, destination: &Destination, now: T
 
 /// Returns the time at which the delivery's event expires. After that time, the delivery is no longer sent. The expiry
 /// does not apply to a replay that started after the event had expired.
-pub(crate) fn expiry(due: &DueDelivery) -> Option<Timestamp> {
+pub(crate) fn event_expiry(due: &DueDelivery) -> Option<Timestamp> {
     let expires_at = due.event.new.details.expires_at;
     expires_at.filter(|at| due.delivery.run.0 == 1 || due.delivery.first_due < *at)
 }
@@ -108,7 +108,7 @@ mod tests {
 
     use super::*;
 
-    fn transient(slow_down: bool) -> Outcome {
+    fn transient_failure(slow_down: bool) -> Outcome {
         Outcome::Failed(Failure {
             class: FailureClass::Transient,
             cause: Cause::Server,
@@ -118,7 +118,7 @@ mod tests {
         })
     }
 
-    fn permanent() -> Outcome {
+    fn permanent_failure() -> Outcome {
         Outcome::Failed(Failure {
             class: FailureClass::Permanent,
             cause: Cause::Auth,
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn every_outcome_has_its_verdict() {
+    fn maps_each_outcome_to_verdict() {
         let standard = RetryPolicy::default();
         let explicit = RetryPolicy {
             waits: RetryDelays::Explicit(vec![secs(7), secs(90_000)]),
@@ -158,7 +158,7 @@ mod tests {
                 Verdict::Settle,
             ),
             (
-                permanent(),
+                permanent_failure(),
                 &standard,
                 1,
                 secs(0),
@@ -166,7 +166,7 @@ mod tests {
                 dead_letter(DeathReason::Permanent),
             ),
             (
-                permanent(),
+                permanent_failure(),
                 &standard,
                 1,
                 secs(0),
@@ -174,7 +174,7 @@ mod tests {
                 dead_letter(DeathReason::Permanent),
             ),
             (
-                transient(false),
+                transient_failure(false),
                 &standard,
                 1,
                 secs(0),
@@ -182,7 +182,7 @@ mod tests {
                 retry(secs(5), &standard),
             ),
             (
-                transient(false),
+                transient_failure(false),
                 &standard,
                 2,
                 secs(9),
@@ -190,7 +190,7 @@ mod tests {
                 retry(secs(20), &standard),
             ),
             (
-                transient(true),
+                transient_failure(true),
                 &standard,
                 1,
                 secs(0),
@@ -198,7 +198,7 @@ mod tests {
                 retry(secs(60), &standard),
             ),
             (
-                transient(true),
+                transient_failure(true),
                 &standard,
                 4,
                 secs(0),
@@ -208,7 +208,7 @@ mod tests {
             // A delay that the receiver requests replaces the minimum delay, but never shortens the policy's regular
             // delay.
             (
-                transient(true),
+                transient_failure(true),
                 &standard,
                 1,
                 secs(0),
@@ -216,7 +216,7 @@ mod tests {
                 retry(secs(5), &standard),
             ),
             (
-                transient(true),
+                transient_failure(true),
                 &standard,
                 1,
                 secs(0),
@@ -224,7 +224,7 @@ mod tests {
                 retry(secs(30), &standard),
             ),
             (
-                transient(false),
+                transient_failure(false),
                 &standard,
                 1,
                 secs(0),
@@ -233,7 +233,7 @@ mod tests {
             ),
             // A requested delay is honored in full, even beyond the cap of six hours.
             (
-                transient(true),
+                transient_failure(true),
                 &standard,
                 1,
                 secs(0),
@@ -241,7 +241,7 @@ mod tests {
                 retry(secs(80_000), &standard),
             ),
             (
-                transient(false),
+                transient_failure(false),
                 &standard,
                 10,
                 secs(64_800),
@@ -249,7 +249,7 @@ mod tests {
                 retry(secs(21_600), &standard),
             ),
             (
-                transient(false),
+                transient_failure(false),
                 &standard,
                 10,
                 secs(64_801),
@@ -257,7 +257,7 @@ mod tests {
                 dead_letter(DeathReason::WindowExhausted),
             ),
             (
-                transient(false),
+                transient_failure(false),
                 &standard,
                 11,
                 secs(0),
@@ -265,7 +265,7 @@ mod tests {
                 dead_letter(DeathReason::AttemptsExhausted),
             ),
             (
-                transient(false),
+                transient_failure(false),
                 &standard,
                 11,
                 secs(0),
@@ -274,7 +274,7 @@ mod tests {
             ),
             // An explicit list of delays is followed exactly.
             (
-                transient(false),
+                transient_failure(false),
                 &explicit,
                 1,
                 secs(0),
@@ -282,7 +282,7 @@ mod tests {
                 retry(secs(7), &explicit),
             ),
             (
-                transient(false),
+                transient_failure(false),
                 &explicit,
                 1,
                 secs(0),
@@ -290,7 +290,7 @@ mod tests {
                 retry(secs(9), &explicit),
             ),
             (
-                transient(false),
+                transient_failure(false),
                 &explicit,
                 2,
                 secs(0),
@@ -298,7 +298,7 @@ mod tests {
                 dead_letter(DeathReason::WindowExhausted),
             ),
             (
-                transient(false),
+                transient_failure(false),
                 &explicit,
                 3,
                 secs(0),
@@ -325,20 +325,20 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_beyond_the_window_becomes_one_last_attempt_at_its_end() {
-        let after = |asked, used, window| {
+    fn clamps_retry_after_to_retry_window() {
+        let after = |requested, used, window| {
             let policy = RetryPolicy {
                 waits: RetryDelays::Explicit(vec![secs(1)]),
                 window: secs(window),
                 ..RetryPolicy::default()
             };
             let verdict = decide(
-                &transient(true),
+                &transient_failure(true),
                 &VerdictInput {
                     policy: &policy,
                     number: AttemptNumber(1),
                     window_used: secs(used),
-                    retry_after: Some(asked),
+                    retry_after: Some(requested),
                     jitter: Jitter::FULL,
                 },
             );
@@ -351,7 +351,7 @@ mod tests {
 
         // Each row has the requested delay, the elapsed part of the retry window, the window's length, and the expected
         // delay.
-        for (asked, used, window, expected) in [
+        for (requested, used, window, expected) in [
             (secs(day), 0, day, Some(86_390)),
             (secs(day), 400, day, Some(85_990)),
             (Span(u64::MAX), 0, day, Some(86_390)),
@@ -366,15 +366,15 @@ mod tests {
             (secs(5), 86_391, day, Some(5)),
         ] {
             assert_eq!(
-                after(asked, used, window),
+                after(requested, used, window),
                 expected.map(secs),
-                "{asked} after {used} s of {window} s"
+                "{requested} after {used} s of {window} s"
             );
         }
     }
 
     #[test]
-    fn jitter_shortens_the_policys_wait_and_never_the_receivers() {
+    fn jitter_never_shortens_retry_after() {
         let policy = RetryPolicy::default();
         let shortest = VerdictInput {
             policy: &policy,
@@ -388,21 +388,21 @@ mod tests {
             Verdict::Cancel | Verdict::Exclude | Verdict::Settle | Verdict::DeadLetter(_) => None,
         };
 
-        let own = after(decide(&transient(false), &shortest));
-        let asked = after(decide(
-            &transient(false),
+        let policy_delay = after(decide(&transient_failure(false), &shortest));
+        let requested = after(decide(
+            &transient_failure(false),
             &VerdictInput {
                 retry_after: Some(secs(4)),
                 ..shortest
             },
         ));
 
-        assert_eq!(own, Some(Span::from_millis(2500)));
-        assert_eq!(asked, Some(secs(4)));
+        assert_eq!(policy_delay, Some(Span::from_millis(2500)));
+        assert_eq!(requested, Some(secs(4)));
     }
 
     #[test]
-    fn the_window_stands_still_while_the_destination_is_held() {
+    fn retry_window_excludes_paused_time() {
         let delivery = Delivery {
             destination_index: 0,
             state: DeliveryState::Scheduled { due: Timestamp(0) },
@@ -443,8 +443,8 @@ mod tests {
         };
         let now = Timestamp::ZERO.plus(secs(200));
 
-        assert_eq!(window_used(&delivery, &destination, now), secs(70));
+        assert_eq!(retry_window_used(&delivery, &destination, now), secs(70));
         destination.held_since = Some(Timestamp::ZERO.plus(secs(190)));
-        assert_eq!(window_used(&delivery, &destination, now), secs(60));
+        assert_eq!(retry_window_used(&delivery, &destination, now), secs(60));
     }
 }

@@ -20,7 +20,7 @@ use pushrail_raft::types::NodeAddresses;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::telemetry::chain;
+use crate::telemetry::error_chain;
 
 /// How long to keep trying to reach the new members, which may have only just started.
 const PROBE_TIME: Duration = Duration::from_millis(1_500);
@@ -30,41 +30,43 @@ const ATTEMPT_TIME: Duration = Duration::from_millis(700);
 /// changed must find the leader first.
 const STATUS_TIME: Duration = Duration::from_millis(2_500);
 /// The pause between two tries to reach a member.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Checks each member's client and HTTP addresses. Returns the addresses at which a different node responds, or no node
 /// responds.
-pub(super) async fn wrong_addresses(members: &BTreeMap<NodeId, NodeAddresses>) -> Vec<IneligibleMember> {
-    let asked = members.iter().map(|(&node, addresses)| async move {
+pub(super) async fn find_wrong_addresses(members: &BTreeMap<NodeId, NodeAddresses>) -> Vec<IneligibleMember> {
+    let probes = members.iter().map(|(&node, addresses)| async move {
         let (client, http) = tokio::join!(
             node_at_client_address(&addresses.client),
             node_at_http_address(&addresses.http)
         );
         [
-            check_answer(node, &addresses.client, "client", client),
-            check_answer(node, &addresses.http, "HTTP", http),
+            check_node_id(node, &addresses.client, "client", client),
+            check_node_id(node, &addresses.http, "HTTP", http),
         ]
     });
-    let unfit = join_all(asked).await.into_iter().flatten();
-    unfit.filter_map(Result::err).collect()
+    let failures = join_all(probes).await.into_iter().flatten();
+    failures.filter_map(Result::err).collect()
 }
 
-fn check_answer(
+fn check_node_id(
     node: NodeId,
     address: &str,
     port: &str,
     found: Result<NodeId, String>,
 ) -> Result<(), IneligibleMember> {
-    let why = match found {
+    let reason = match found {
         Ok(found) if found == node => return Ok(()),
         Ok(found) => format!("is node {found}: correct the node id or the {port} address"),
-        Err(why) => format!("does not respond as expected ({why}): start it, or correct its {port} address"),
+        Err(reason) => {
+            format!("does not respond as expected ({reason}): start it, or correct its {port} address")
+        }
     };
     let address = address.to_owned();
     Err(IneligibleMember {
         node,
         address,
-        reason: why,
+        reason,
     })
 }
 
@@ -77,8 +79,8 @@ async fn node_at_client_address(address: &str) -> Result<NodeId, String> {
         patience: Patience::Whole,
     };
     let client = Client::with_options([address], options).map_err(|error| error.to_string())?;
-    let answer = client.cluster_status(ClusterStatusRequest {}).await;
-    if let Some(node) = answer
+    let response = client.cluster_status(ClusterStatusRequest {}).await;
+    if let Some(node) = response
         .as_ref()
         .err()
         .and_then(ClientError::status)
@@ -86,13 +88,13 @@ async fn node_at_client_address(address: &str) -> Result<NodeId, String> {
     {
         return Ok(NodeId(node));
     }
-    answer
+    response
         .map(|status| NodeId(status.answering_node))
         .map_err(|error| {
             let last = error.tried().last().map(|tried| tried.why.clone());
             match (error, last) {
                 (ClientError::Refused { status, .. }, _) => status.message().to_owned(),
-                (_, Some(why)) => why,
+                (_, Some(reason)) => reason,
                 (error, None) => error.to_string(),
             }
         })
@@ -102,11 +104,11 @@ async fn node_at_client_address(address: &str) -> Result<NodeId, String> {
 async fn node_at_http_address(address: &str) -> Result<NodeId, String> {
     let until = Instant::now() + PROBE_TIME;
     loop {
-        let asked = timeout(ATTEMPT_TIME, probe_http(address)).await;
-        match asked.unwrap_or_else(|_| Err(format!("no response within {} ms", ATTEMPT_TIME.as_millis()))) {
+        let probe = timeout(ATTEMPT_TIME, probe_http(address)).await;
+        match probe.unwrap_or_else(|_| Err(format!("no response within {} ms", ATTEMPT_TIME.as_millis()))) {
             Ok(found) => return found,
-            Err(_) if Instant::now() + PAUSE < until => sleep(PAUSE).await,
-            Err(why) => return Err(why),
+            Err(_) if Instant::now() + RETRY_DELAY < until => sleep(RETRY_DELAY).await,
+            Err(reason) => return Err(reason),
         }
     }
 }
@@ -120,23 +122,24 @@ async fn probe_http(address: &str) -> Result<Result<NodeId, String>, String> {
     let request = Request::get("/healthz")
         .header(header::HOST, address)
         .body(Empty::<Bytes>::new())
-        .map_err(|error| chain(&error))?;
+        .map_err(|error| error_chain(&error))?;
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
         .await
-        .map_err(|error| chain(&error))?;
-    let asked = async {
-        let answer = sender.send_request(request).await;
+        .map_err(|error| error_chain(&error))?;
+    let probe = async {
+        let response = sender.send_request(request).await;
         drop(sender);
-        answer
+        response
     };
     // Ignore the connection's own result, because a broken connection also fails the request.
-    let (answer, _) = tokio::join!(asked, connection);
-    let answer = answer.map_err(|error| format!("it is not the HTTP port of a node: {}", chain(&error)))?;
-    let named = answer
+    let (response, _) = tokio::join!(probe, connection);
+    let response =
+        response.map_err(|error| format!("it is not the HTTP port of a node: {}", error_chain(&error)))?;
+    let node_header = response
         .headers()
         .get(NODE_HEADER)
         .and_then(|name| name.to_str().ok());
-    Ok(named
+    Ok(node_header
         .and_then(|name| name.parse().ok())
         .map(NodeId)
         .ok_or_else(|| "it is not the HTTP port of a node".to_owned()))

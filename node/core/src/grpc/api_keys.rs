@@ -11,24 +11,24 @@ use pushrail_machine::query::{self, api_keys};
 use pushrail_model::ids::ApiKeyId;
 use tonic::Request;
 
-use crate::auth::{Caller, Guard};
+use crate::auth::{AuthGuard, Caller};
 use crate::convert;
 use crate::grpc::page::PageRequest;
 use crate::grpc::portal_link;
 use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
 use crate::operations::parse;
-use crate::operations::settings::api_keys::message;
+use crate::operations::settings::api_keys::to_proto;
 
 /// Manages API keys.
-pub(super) struct ApiKeys {
-    operations: Operations,
-    guard: Guard,
+pub(super) struct ApiKeysService {
+    operations: ApiOperations,
+    guard: AuthGuard,
 }
 
 #[tonic::async_trait]
-impl api_keys_server::ApiKeys for ApiKeys {
+impl api_keys_server::ApiKeys for ApiKeysService {
     async fn create(&self, request: Request<CreateApiKeyRequest>) -> RpcResult<CreateApiKeyResponse> {
         // Report errors as for a write without a request id, so that they tell the caller that a retry is not safe. A
         // retry would generate another secret.
@@ -37,7 +37,7 @@ impl api_keys_server::ApiKeys for ApiKeys {
             let created = operations.create_api_key(request, actor, deadline);
             let (key, secret, token) = created.await?;
             Ok(CreateApiKeyResponse {
-                api_key: Some(message(&key, key.created)),
+                api_key: Some(to_proto(&key, key.created)),
                 secret: secret.expose().to_owned(),
                 token: token.to_string(),
             })
@@ -46,7 +46,7 @@ impl api_keys_server::ApiKeys for ApiKeys {
     }
 
     async fn get(&self, request: Request<GetApiKeyRequest>) -> RpcResult<GetApiKeyResponse> {
-        read_response(self.find(request.into_inner()).await)
+        read_response(self.find_key(request.into_inner()).await)
     }
 
     async fn list(&self, request: Request<ListApiKeysRequest>) -> RpcResult<ListApiKeysResponse> {
@@ -67,7 +67,7 @@ impl api_keys_server::ApiKeys for ApiKeys {
     }
 
     async fn list_denied(&self, request: Request<ListDeniedRequest>) -> RpcResult<ListDeniedResponse> {
-        read_response(self.denied_page(request.into_inner()).await)
+        read_response(self.list_denied_page(request.into_inner()).await)
     }
 
     async fn create_portal_link(
@@ -85,73 +85,73 @@ impl api_keys_server::ApiKeys for ApiKeys {
     }
 }
 
-impl ApiKeys {
+impl ApiKeysService {
     /// Creates the service.
-    pub(super) fn new(operations: &Operations, guard: &Guard) -> Self {
+    pub(super) fn new(operations: &ApiOperations, guard: &AuthGuard) -> Self {
         Self {
             operations: operations.clone(),
             guard: guard.clone(),
         }
     }
 
-    async fn find(&self, request: GetApiKeyRequest) -> Result<GetApiKeyResponse, ApiError> {
+    async fn find_key(&self, request: GetApiKeyRequest) -> Result<GetApiKeyResponse, ApiError> {
         let id: ApiKeyId = parse::id("api_key", &request.api_key)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let answered = self
+        let queried = self
             .operations
             .query(freshness, move |view| {
                 Ok((api_keys::find(view, &id)?, query::clock(view)?))
             })
             .await?;
-        let (key, now) = answered.value;
-        let key = key.ok_or_else(|| Operations::missing_api_key(&request.api_key))?;
+        let (key, now) = queried.value;
+        let key = key.ok_or_else(|| ApiOperations::api_key_not_found(&request.api_key))?;
         Ok(GetApiKeyResponse {
-            api_key: Some(message(&key, now)),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            api_key: Some(to_proto(&key, now)),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 
     async fn list_page(&self, request: ListApiKeysRequest) -> Result<ListApiKeysResponse, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let filter = ["api keys", request.tenant.as_str()];
-        let page_request = PageRequest::read(request.page_size, &request.page_token, &filter)?;
-        let after = page_request.after_text()?.map(str::to_owned);
-        let answered = self
+        let page_request = PageRequest::parse(request.page_size, &request.page_token, &filter)?;
+        let after = page_request.cursor_as_str()?.map(str::to_owned);
+        let queried = self
             .operations
             .query(freshness, |view| {
                 Ok((api_keys::list_all(view)?, query::clock(view)?))
             })
             .await?;
-        let (keys, now) = answered.value;
+        let (keys, now) = queried.value;
         let mut keys = keys
             .iter()
             .filter(|key| after.as_deref().is_none_or(|after| key.id.as_str() > after))
-            .map(|key| message(key, now))
+            .map(|key| to_proto(key, now))
             .filter(|key| request.tenant.is_empty() || request.tenant == key.tenant)
             .peekable();
         let page: Vec<_> = keys.by_ref().take(page_request.rows).collect();
         let last = page.last().filter(|_| keys.peek().is_some());
         Ok(ListApiKeysResponse {
-            next_page_token: page_request.next(last.map(|key| key.api_key.as_bytes())),
+            next_page_token: page_request.next_token(last.map(|key| key.api_key.as_bytes())),
             api_keys: page,
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 
-    async fn denied_page(&self, request: ListDeniedRequest) -> Result<ListDeniedResponse, ApiError> {
+    async fn list_denied_page(&self, request: ListDeniedRequest) -> Result<ListDeniedResponse, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let page_request = PageRequest::read(request.page_size, &request.page_token, &["denied requests"])?;
+        let page_request = PageRequest::parse(request.page_size, &request.page_token, &["denied requests"])?;
         let (rows, after) = (page_request.rows, page_request.after.clone());
-        let answered = self
+        let queried = self
             .operations
             .query(freshness, move |view| {
                 let now = query::clock(view)?;
                 api_keys::list_denied(view, now, after.as_deref(), rows + 1)
             })
             .await?;
-        let found = answered.value;
+        let found = queried.value;
         let is_more = found.len() > rows;
         let page = found.get(..rows.min(found.len())).unwrap_or_default();
         let last = page.last().filter(|_| is_more).map(|(key, _)| key.as_slice());
@@ -171,9 +171,9 @@ impl ApiKeys {
         });
         Ok(ListDeniedResponse {
             denied: denied.collect(),
-            next_page_token: page_request.next(last),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            next_page_token: page_request.next_token(last),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 }

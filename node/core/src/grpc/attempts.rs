@@ -21,7 +21,7 @@ use tonic::Request;
 
 use crate::convert;
 use crate::grpc::page::{PageRequest, read_page};
-use crate::grpc::request_heads::RequestHeads;
+use crate::grpc::request_heads::RequestReconstructor;
 use crate::grpc::rpc::{RpcResult, read_response};
 use crate::grpc::{deadline, filter, service};
 use crate::operations::error::{ApiError, ObjectType};
@@ -30,16 +30,16 @@ use crate::operations::status;
 
 service!(
     /// Finds attempts.
-    Attempts
+    AttemptsService
 );
 
 #[tonic::async_trait]
-impl attempts_server::Attempts for Attempts {
+impl attempts_server::Attempts for AttemptsService {
     async fn list(&self, request: Request<ListAttemptsRequest>) -> RpcResult<ListAttemptsResponse> {
         let listed = match request.get_ref().by_record {
             true => {
-                let wait = recorded::wait(request.get_ref()).map_err(status::read)?;
-                let until = deadline::deadline(&request, wait);
+                let wait = recorded::parse_wait(request.get_ref()).map_err(status::from_read_error)?;
+                let until = deadline::deadline_within(&request, wait);
                 recorded::list(&self.operations, request.get_ref(), until).await
             }
             false => self.list_page(request.into_inner()).await,
@@ -50,7 +50,7 @@ impl attempts_server::Attempts for Attempts {
 
 /// A validated list filter.
 #[derive(Clone, Debug)]
-struct Filter {
+struct AttemptsQuery {
     event: Option<EventId>,
     destination: Option<DestinationId>,
     filter: attempts::AttemptFilter,
@@ -58,7 +58,7 @@ struct Filter {
 }
 
 /// The result of a query.
-enum Found {
+enum AttemptsQueryResult {
     Page {
         attempts: Vec<Attempt>,
         next: Option<Vec<u8>>,
@@ -68,26 +68,27 @@ enum Found {
     NoEvent,
 }
 
-impl Attempts {
+impl AttemptsService {
     async fn list_page(&self, request: ListAttemptsRequest) -> Result<ListAttemptsResponse, ApiError> {
         if request.wait.is_some() {
             return Err(ApiError::invalid("wait", "requires `by_record`"));
         }
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let filter = Filter::read(&request)?;
-        let page_request = page_request(&request)?;
+        let filter = AttemptsQuery::from_request(&request)?;
+        let page_request = parse_page_request(&request)?;
         let (rows, after) = (page_request.rows, page_request.after.clone());
-        let query =
-            move |view: &dyn StoreReader, tenant: &Tenant| filter.find(view, tenant, rows, after.as_deref());
-        let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
-        let (attempts, next, reached) = answered.value.page(&request)?;
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| {
+            filter.find_page(view, tenant, rows, after.as_deref())
+        };
+        let queried = self.operations.query_tenant(freshness, &tenant, query).await?;
+        let (attempts, next, reached) = queried.value.into_page(&request)?;
         Ok(ListAttemptsResponse {
             attempts,
             searched_to: reached.and_then(convert::moment),
-            next_page_token: page_request.next(next.as_deref()),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            next_page_token: page_request.next_token(next.as_deref()),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 }
@@ -96,9 +97,9 @@ impl Attempts {
 /// reached.
 type AttemptsPage = (Vec<Attempt>, Option<Vec<u8>>, Option<Timestamp>);
 
-impl Found {
+impl AttemptsQueryResult {
     /// Returns the page, or a not-found error if the requested destination or event does not exist.
-    fn page(self, request: &ListAttemptsRequest) -> Result<AttemptsPage, ApiError> {
+    fn into_page(self, request: &ListAttemptsRequest) -> Result<AttemptsPage, ApiError> {
         match self {
             Self::Page {
                 attempts,
@@ -117,19 +118,19 @@ impl Found {
     }
 }
 
-fn page_request(request: &ListAttemptsRequest) -> Result<PageRequest, ApiError> {
+fn parse_page_request(request: &ListAttemptsRequest) -> Result<PageRequest, ApiError> {
     let filter = ListAttemptsRequest {
         page_size: 0,
         page_token: String::new(),
-        order: filter::order(request.order),
+        order: filter::order_or_default(request.order),
         consistency: None,
         wait: None,
         ..request.clone()
     };
-    PageRequest::of(request.page_size, &request.page_token, "attempts", &filter)
+    PageRequest::parse_for_message(request.page_size, &request.page_token, "attempts", &filter)
 }
 
-fn outcome(number: i32) -> Result<Option<OutcomeKind>, ApiError> {
+fn parse_outcome(number: i32) -> Result<Option<OutcomeKind>, ApiError> {
     match AttemptOutcome::try_from(number) {
         Ok(AttemptOutcome::Unspecified) => Ok(None),
         Ok(AttemptOutcome::Delivered) => Ok(Some(OutcomeKind::Delivered)),
@@ -141,47 +142,47 @@ fn outcome(number: i32) -> Result<Option<OutcomeKind>, ApiError> {
     }
 }
 
-impl Filter {
-    fn read(request: &ListAttemptsRequest) -> Result<Self, ApiError> {
-        let (since, until) = filter::span(request.since.as_ref(), request.until.as_ref());
+impl AttemptsQuery {
+    fn from_request(request: &ListAttemptsRequest) -> Result<Self, ApiError> {
+        let (since, until) = filter::parse_time_range(request.since.as_ref(), request.until.as_ref());
         Ok(Self {
-            event: filter::named("event", &request.event)?,
-            destination: filter::named("destination", &request.destination)?,
+            event: filter::parse_optional_id("event", &request.event)?,
+            destination: filter::parse_optional_id("destination", &request.destination)?,
             filter: attempts::AttemptFilter {
                 event: None,
                 destination: None,
-                outcome: outcome(request.outcome)?,
-                cause: filter::cause(request.cause)?,
-                status: filter::status(request.status)?,
-                event_type: filter::event_type(&request.event_type)?,
+                outcome: parse_outcome(request.outcome)?,
+                cause: filter::parse_cause(request.cause)?,
+                status: filter::parse_status(request.status)?,
+                event_type: filter::parse_event_type(&request.event_type)?,
                 since,
                 until,
             },
-            direction: filter::direction(request.order)?,
+            direction: filter::parse_direction(request.order)?,
         })
     }
 
-    fn find(
+    fn find_page(
         &self,
         view: &dyn StoreReader,
         tenant: &Tenant,
         rows: usize,
         after: Option<&[u8]>,
-    ) -> Result<Found, StoreError> {
+    ) -> Result<AttemptsQueryResult, StoreError> {
         let mut filter = self.filter.clone();
         if let Some(id) = &self.destination {
             let Some(destination) = config::last_destination(view, tenant, id)? else {
-                return Ok(Found::NoDestination);
+                return Ok(AttemptsQueryResult::NoDestination);
             };
             filter.destination = Some(destination.number);
         }
         match self.event {
-            Some(event) => self.of_event(view, tenant, event, &filter, rows, after),
-            None => self.of_tenant(view, tenant, &filter, rows, after),
+            Some(event) => self.find_for_event(view, tenant, event, &filter, rows, after),
+            None => self.find_for_tenant(view, tenant, &filter, rows, after),
         }
     }
 
-    fn of_event(
+    fn find_for_event(
         &self,
         view: &dyn StoreReader,
         tenant: &Tenant,
@@ -189,45 +190,45 @@ impl Filter {
         filter: &attempts::AttemptFilter,
         rows: usize,
         after: Option<&[u8]>,
-    ) -> Result<Found, StoreError> {
+    ) -> Result<AttemptsQueryResult, StoreError> {
         if id.partition != Partition::for_tenant(&tenant.id) {
-            return Ok(Found::NoEvent);
+            return Ok(AttemptsQueryResult::NoEvent);
         }
         let Some(event) = event::event(view, tenant.number, id)? else {
             if !event::may_have_expired(view, tenant.number, id)? {
-                return Ok(Found::NoEvent);
+                return Ok(AttemptsQueryResult::NoEvent);
             }
             // The event may have been deleted. Its attempts can outlive it, so search all of the tenant's attempts.
             let filter = attempts::AttemptFilter {
                 event: Some(id.seq),
                 ..filter.clone()
             };
-            return self.of_tenant(view, tenant, &filter, rows, after);
+            return self.find_for_tenant(view, tenant, &filter, rows, after);
         };
-        let page = read_page(rows, after, size, |from, budget| {
+        let page = read_page(rows, after, estimate_size, |from, budget| {
             attempts::list_for_event(view, &event, filter, self.direction, from, budget)
         })?;
-        Ok(Found::Page {
-            attempts: messages(view, &page.rows)?,
+        Ok(AttemptsQueryResult::Page {
+            attempts: records_to_proto(view, &page.rows)?,
             reached: page.next.as_deref().and_then(attempts::event_cursor_time),
             next: page.next,
         })
     }
 
-    fn of_tenant(
+    fn find_for_tenant(
         &self,
         view: &dyn StoreReader,
         tenant: &Tenant,
         filter: &attempts::AttemptFilter,
         rows: usize,
         after: Option<&[u8]>,
-    ) -> Result<Found, StoreError> {
-        let of = (Partition::for_tenant(&tenant.id), tenant.number);
-        let page = read_page(rows, after, size, |from, budget| {
-            attempts::list(view, of, filter, self.direction, from, budget)
+    ) -> Result<AttemptsQueryResult, StoreError> {
+        let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
+        let page = read_page(rows, after, estimate_size, |from, budget| {
+            attempts::list(view, tenant_key, filter, self.direction, from, budget)
         })?;
-        Ok(Found::Page {
-            attempts: messages(view, &page.rows)?,
+        Ok(AttemptsQueryResult::Page {
+            attempts: records_to_proto(view, &page.rows)?,
             reached: page
                 .next
                 .as_deref()
@@ -237,26 +238,26 @@ impl Filter {
     }
 }
 
-fn size(record: &AttemptRecord) -> usize {
+fn estimate_size(record: &AttemptRecord) -> usize {
     record.attempt.observed.excerpt.len() + record.attempt.observed.detail.len() + 512
 }
 
 /// Converts attempt records to API messages with public ids. Each delivery and destination is looked up only once.
-fn messages(view: &dyn StoreReader, records: &[AttemptRecord]) -> Result<Vec<Attempt>, StoreError> {
-    let mut places: HashMap<DeliveryKey, u16> = HashMap::new();
+fn records_to_proto(view: &dyn StoreReader, records: &[AttemptRecord]) -> Result<Vec<Attempt>, StoreError> {
+    let mut indexes: HashMap<DeliveryKey, u16> = HashMap::new();
     let mut names: HashMap<DestinationNo, String> = HashMap::new();
-    let mut heads = RequestHeads::new(view);
+    let mut heads = RequestReconstructor::new(view);
     let mut messages = Vec::with_capacity(records.len());
     for record in records {
         let key = record.attempt.delivery;
-        if let std::collections::hash_map::Entry::Vacant(vacant) = places.entry(key) {
-            // Take the destination's position in the event's list (`place`) from the attempt's record, because an
+        if let std::collections::hash_map::Entry::Vacant(vacant) = indexes.entry(key) {
+            // Take the destination's position in the event's list (`index`) from the attempt's record, because an
             // attempt can outlive its delivery. Old records lack the field, so for them it is read from the delivery.
-            let place = match record.attempt.destination_index {
-                Some(place) => place,
+            let index = match record.attempt.destination_index {
+                Some(index) => index,
                 None => delivery::delivery(view, &key)?.map_or(0, |delivery| delivery.destination_index),
             };
-            vacant.insert(place);
+            vacant.insert(index);
         }
         if let std::collections::hash_map::Entry::Vacant(vacant) = names.entry(key.destination) {
             let found = config::destination_by_number(view, key.partition, key.tenant, key.destination)?;
@@ -271,15 +272,15 @@ fn messages(view: &dyn StoreReader, records: &[AttemptRecord]) -> Result<Vec<Att
                 partition: key.partition,
                 seq: key.seq,
             },
-            destination_index: places.get(&key).copied().unwrap_or_default(),
+            destination_index: indexes.get(&key).copied().unwrap_or_default(),
         };
         let name = names
             .get(&key.destination)
             .map(String::as_str)
             .unwrap_or_default();
         messages.push(Attempt {
-            request: heads.of(&record.attempt, None)?,
-            ..convert::attempt(record, id, name, limits::EXCERPT_FAILED_BYTES_MAX)
+            request: heads.for_attempt(&record.attempt, None)?,
+            ..convert::attempt_to_proto(record, id, name, limits::EXCERPT_FAILED_BYTES_MAX)
         });
     }
     Ok(messages)
@@ -294,25 +295,25 @@ mod tests {
     use pushrail_model::time::Span;
 
     use super::*;
-    use crate::grpc::test_state::State;
+    use crate::grpc::test_state::TestState;
 
     /// How many attempts are found; `None` if the event or destination does not exist.
-    fn found(state: &State, change: impl Fn(&mut ListAttemptsRequest)) -> Option<usize> {
+    fn count_matches(state: &TestState, change: impl Fn(&mut ListAttemptsRequest)) -> Option<usize> {
         let mut request = ListAttemptsRequest::default();
         change(&mut request);
-        let filter = Filter::read(&request).unwrap();
-        match filter.find(&state.store, &state.tenant(), 50, None).unwrap() {
-            Found::Page { attempts, next, .. } => {
+        let filter = AttemptsQuery::from_request(&request).unwrap();
+        match filter.find_page(&state.store, &state.tenant(), 50, None).unwrap() {
+            AttemptsQueryResult::Page { attempts, next, .. } => {
                 assert_eq!(next, None);
                 Some(attempts.len())
             }
-            Found::NoDestination | Found::NoEvent => None,
+            AttemptsQueryResult::NoDestination | AttemptsQueryResult::NoEvent => None,
         }
     }
 
     #[test]
-    fn attempts_outlive_their_event_and_their_destinations_name() {
-        let mut state = State::new();
+    fn attempts_outlive_event_and_destination() {
+        let mut state = TestState::new();
         let mut events = Vec::new();
         for name in ["order.paid", "order.lost", "order.paid"] {
             let event = state.publish(name);
@@ -321,10 +322,10 @@ mod tests {
         }
 
         state.time = state.time.plus(limits::EVENT_RETENTION).plus(Span::DAY);
-        let keepers = upkeep::tenant_retentions(&state.store).unwrap();
-        let over = upkeep::events::find_expired(&state.store, &keepers[0], state.time).unwrap();
-        state.run(Command::DropEvents(over.unwrap()));
-        state.run(Command::RemoveDestination(RemoveDestination {
+        let retentions = upkeep::tenant_retentions(&state.store).unwrap();
+        let expired = upkeep::events::find_expired(&state.store, &retentions[0], state.time).unwrap();
+        state.apply_command(Command::DropEvents(expired.unwrap()));
+        state.apply_command(Command::RemoveDestination(RemoveDestination {
             tenant: "acme".parse().unwrap(),
             id: "hook".parse().unwrap(),
             version: 0,
@@ -332,25 +333,33 @@ mod tests {
             actor: None,
         }));
 
-        let of_event = |event: EventId| found(&state, |request| request.event = event.to_string());
-        let of_type = |name: &str| found(&state, |request| request.event_type = name.to_owned());
-        let at = |name: &str| found(&state, |request| request.destination = name.to_owned());
+        let count_for_event =
+            |event: EventId| count_matches(&state, |request| request.event = event.to_string());
+        let count_for_type =
+            |name: &str| count_matches(&state, |request| request.event_type = name.to_owned());
+        let at = |name: &str| count_matches(&state, |request| request.destination = name.to_owned());
         let gone = event::event(&state.store, state.tenant().number, events[0]);
         assert!(gone.unwrap().is_none());
-        assert_eq!((of_event(events[0]), of_event(events[1])), (Some(1), Some(1)));
-        assert_eq!((of_type("order.paid"), of_type("order.lost")), (Some(2), Some(1)));
+        assert_eq!(
+            (count_for_event(events[0]), count_for_event(events[1])),
+            (Some(1), Some(1))
+        );
+        assert_eq!(
+            (count_for_type("order.paid"), count_for_type("order.lost")),
+            (Some(2), Some(1))
+        );
         assert_eq!((at("hook"), at("hood")), (Some(3), None));
-        let mut never = events[2];
-        never.seq.index += 100;
-        assert_eq!(of_event(never), None);
+        let mut unknown_event = events[2];
+        unknown_event.seq.index += 100;
+        assert_eq!(count_for_event(unknown_event), None);
     }
 
     #[test]
-    fn newest_first_unless_asked() {
+    fn lists_newest_first_by_default() {
         let mut request = ListAttemptsRequest::default();
-        let newest = Filter::read(&request).unwrap();
+        let newest = AttemptsQuery::from_request(&request).unwrap();
         request.order = Order::OldestFirst.into();
-        let oldest = Filter::read(&request).unwrap();
+        let oldest = AttemptsQuery::from_request(&request).unwrap();
 
         assert_eq!(
             (newest.direction, oldest.direction),
@@ -359,21 +368,21 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_bound_to_every_filter() {
+    fn page_token_is_bound_to_filters() {
         let mut request = ListAttemptsRequest {
             tenant: "acme".to_owned(),
             ..ListAttemptsRequest::default()
         };
-        request.page_token = page_request(&request).unwrap().next(Some(b"here"));
+        request.page_token = parse_page_request(&request).unwrap().next_token(Some(b"here"));
         let mut others = vec![request.clone(); 4];
         others[0].outcome = AttemptOutcome::Failed.into();
         others[1].cause = Cause::Auth.into();
         others[2].status = 503;
         others[3].destination = "hook".to_owned();
 
-        assert!(page_request(&request).is_ok());
+        assert!(parse_page_request(&request).is_ok());
         for other in others {
-            assert_eq!(page_request(&other), Err(ApiError::PageToken));
+            assert_eq!(parse_page_request(&other), Err(ApiError::PageToken));
         }
     }
 }

@@ -9,16 +9,19 @@ use tonic::Request;
 use tonic::metadata::MetadataMap;
 
 use crate::auth::Caller;
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
-use crate::operations::settings::namesakes;
-use crate::operations::settings::validator::too_long;
+use crate::operations::settings::name_reuse;
+use crate::operations::settings::validator::too_long_message;
 
 /// Returns the actor of a change.
-pub(super) fn actor<T>(operations: &Operations, request: &Request<T>) -> Result<Actor, ApiError> {
-    let name = name(request.metadata())?;
+pub(super) fn request_actor<T>(operations: &ApiOperations, request: &Request<T>) -> Result<Actor, ApiError> {
+    let name = parse_actor_name(request.metadata())?;
     if name.len() > limits::ACTOR_BYTES_MAX {
-        return Err(ApiError::invalid(ACTOR, too_long(&name, limits::ACTOR_BYTES_MAX)));
+        return Err(ApiError::invalid(
+            ACTOR,
+            too_long_message(&name, limits::ACTOR_BYTES_MAX),
+        ));
     }
     let key = request.extensions().get::<Caller>();
     let name = match (key, name.as_str()) {
@@ -36,30 +39,33 @@ pub(super) fn actor<T>(operations: &Operations, request: &Request<T>) -> Result<
 }
 
 /// Whether the caller may see information about the cluster itself. This is always true if the node requires no keys.
-pub(super) fn operates<T>(request: &Request<T>) -> bool {
-    request.extensions().get::<Caller>().is_none_or(Caller::operates)
+pub(super) fn can_view_cluster<T>(request: &Request<T>) -> bool {
+    request
+        .extensions()
+        .get::<Caller>()
+        .is_none_or(Caller::can_view_cluster)
 }
 
 /// Returns the tenant to which the caller's key or session is limited. `None` means all tenants.
-pub(super) fn own_tenant<T>(request: &Request<T>) -> Option<TenantId> {
+pub(super) fn tenant_scope<T>(request: &Request<T>) -> Option<TenantId> {
     request.extensions().get::<Caller>()?.tenant.clone()
 }
 
 /// If the caller is limited to one tenant, makes the request id specific to that tenant. The id then cannot collide
 /// with one that a deleted tenant of the same name used.
-pub(super) fn scoped<T>(
-    operations: &Operations,
+pub(super) fn into_scoped_message<T>(
+    operations: &ApiOperations,
     mut request: Request<T>,
     request_id: impl FnOnce(&mut T) -> &mut String,
 ) -> Result<Request<T>, ApiError> {
-    if let Some(tenant) = own_tenant(&request) {
+    if let Some(tenant) = tenant_scope(&request) {
         let request_id = request_id(request.get_mut());
-        namesakes::scope_request_id(&operations.replica().view(), &tenant, request_id)?;
+        name_reuse::scope_request_id(&operations.replica().view(), &tenant, request_id)?;
     }
     Ok(request)
 }
 
-fn name(metadata: &MetadataMap) -> Result<String, ApiError> {
+fn parse_actor_name(metadata: &MetadataMap) -> Result<String, ApiError> {
     if let Some(value) = metadata.get_bin(ACTOR_BIN) {
         let text = value
             .to_bytes()
@@ -81,7 +87,7 @@ mod tests {
 
     use super::*;
 
-    fn of(ascii: Option<&str>, binary: Option<&[u8]>) -> Result<String, ApiError> {
+    fn parse_headers(ascii: Option<&str>, binary: Option<&[u8]>) -> Result<String, ApiError> {
         let mut metadata = MetadataMap::new();
         if let Some(ascii) = ascii {
             metadata.insert(ACTOR, ascii.parse().unwrap());
@@ -89,14 +95,17 @@ mod tests {
         if let Some(binary) = binary {
             metadata.insert_bin(ACTOR_BIN, BinaryMetadataValue::from_bytes(binary));
         }
-        name(&metadata)
+        parse_actor_name(&metadata)
     }
 
     #[test]
-    fn a_name_may_be_more_than_ascii_and_holds_no_control_characters() {
-        assert_eq!(of(None, None).unwrap(), "");
-        assert_eq!(of(Some("ann"), None).unwrap(), "ann");
-        assert_eq!(of(Some("ann"), Some("Jürgen Ω".as_bytes())).unwrap(), "Jürgen Ω");
-        assert!(of(None, Some(b"\xff")).is_err() && of(None, Some(b"a\nb")).is_err());
+    fn actor_name_allows_unicode_not_controls() {
+        assert_eq!(parse_headers(None, None).unwrap(), "");
+        assert_eq!(parse_headers(Some("ann"), None).unwrap(), "ann");
+        assert_eq!(
+            parse_headers(Some("ann"), Some("Jürgen Ω".as_bytes())).unwrap(),
+            "Jürgen Ω"
+        );
+        assert!(parse_headers(None, Some(b"\xff")).is_err() && parse_headers(None, Some(b"a\nb")).is_err());
     }
 }

@@ -17,35 +17,38 @@ use sha2::Sha256;
 use tonic::Request;
 
 use crate::convert;
-use crate::grpc::page::{PAGE_BYTES_WANTED, PageRequest};
+use crate::grpc::page::{PAGE_BYTES_TARGET, PageRequest};
 use crate::grpc::rpc::{RpcResult, read_response};
 use crate::grpc::{caller, service};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
-use crate::operations::settings::namesakes;
+use crate::operations::settings::name_reuse;
 
 service!(
     /// Lists changes.
-    Changes
+    ChangesService
 );
 
 #[tonic::async_trait]
-impl changes_server::Changes for Changes {
+impl changes_server::Changes for ChangesService {
     async fn list(&self, request: Request<ListChangesRequest>) -> RpcResult<ListChangesResponse> {
-        let own_tenant = caller::own_tenant(&request);
-        let operates = caller::operates(&request);
-        read_response(self.list_page(request.into_inner(), own_tenant, operates).await)
+        let own_tenant = caller::tenant_scope(&request);
+        let can_view_cluster = caller::can_view_cluster(&request);
+        read_response(
+            self.list_page(request.into_inner(), own_tenant, can_view_cluster)
+                .await,
+        )
     }
 }
 
-impl Changes {
+impl ChangesService {
     /// Returns a page of changes. A caller who is limited to `own_tenant` does not see the changes of deleted tenants
-    /// that had the same name. Changes to the cluster and its API keys are included only if `operates` is true.
+    /// that had the same name. Changes to the cluster and its API keys are included only if `can_view_cluster` is true.
     async fn list_page(
         &self,
         request: ListChangesRequest,
         own_tenant: Option<TenantId>,
-        operates: bool,
+        can_view_cluster: bool,
     ) -> Result<ListChangesResponse, ApiError> {
         let tenant: Option<TenantId> = match request.tenant.as_str() {
             "" => None,
@@ -61,11 +64,12 @@ impl Changes {
             v1::Order::Unspecified | v1::Order::NewestFirst => Direction::Descending,
             v1::Order::OldestFirst => Direction::Ascending,
         };
-        let moment = |moment: Option<prost_types::Timestamp>| moment.as_ref().map(convert::moment_of);
-        let mut sought = changes::ChangeQuery {
+        let timestamp =
+            |timestamp: Option<prost_types::Timestamp>| timestamp.as_ref().map(convert::moment_of);
+        let mut change_filter = changes::ChangeQuery {
             tenant,
-            since: moment(request.since).unwrap_or(Timestamp::ZERO),
-            until: moment(request.until).unwrap_or(Timestamp::MAX),
+            since: timestamp(request.since).unwrap_or(Timestamp::ZERO),
+            until: timestamp(request.until).unwrap_or(Timestamp::MAX),
             direction,
         };
         let freshness = parse::freshness(request.consistency.as_ref())?;
@@ -75,65 +79,66 @@ impl Changes {
             &request.destination,
             &request.route,
             &request.actor,
-            &sought.since.0.to_string(),
-            &sought.until.0.to_string(),
+            &change_filter.since.0.to_string(),
+            &change_filter.until.0.to_string(),
             &format!("{direction:?}"),
         ];
-        let page_request = PageRequest::read(request.page_size, &request.page_token, &filter)?;
+        let page_request = PageRequest::parse(request.page_size, &request.page_token, &filter)?;
         let (rows, after) = (page_request.rows, page_request.after.clone());
         let records = request.records;
-        let shown = move |id: ChangeId, change: &Change, hash_key| v1::Change {
+        let to_message = move |id: ChangeId, change: &Change, hash_key| v1::Change {
             record: match records {
                 true => change_record::to_json(id, change),
                 false => String::new(),
             },
-            ..message(id, change, hash_key)
+            ..change_to_proto(id, change, hash_key)
         };
         let query = move |view: &dyn pushrail_machine::store::StoreReader| {
             let hash_key = query::cluster(view)?.map_or(0, |row| row.hash_key);
             let keep = |change: &Change| {
-                (operates || change.details.tenant != TenantId::none()) && matches(&request, change)
+                (can_view_cluster || change.details.tenant != TenantId::none())
+                    && matches_filter(&request, change)
             };
             let (mut count, mut bytes) = (0, 0);
             let full = |change: &Change| {
                 count += 1;
-                bytes += shown(ChangeId(EventSeq::ZERO), change, hash_key).encoded_len();
-                count >= rows || bytes >= PAGE_BYTES_WANTED
+                bytes += to_message(ChangeId(EventSeq::ZERO), change, hash_key).encoded_len();
+                count >= rows || bytes >= PAGE_BYTES_TARGET
             };
             let Some(own_tenant) = own_tenant else {
                 return Ok(Ok((
-                    changes::list(view, &sought, after.as_deref(), keep, full)?,
+                    changes::list(view, &change_filter, after.as_deref(), keep, full)?,
                     hash_key,
                 )));
             };
             let Some(tenant) = config::tenant(view, &own_tenant)? else {
                 return Ok(Err(own_tenant));
             };
-            sought.since = sought.since.max(tenant.created);
-            sought.until = sought.until.max(sought.since);
-            let mut page = changes::list(view, &sought, after.as_deref(), keep, full)?;
-            page.rows = namesakes::own_changes(view, &tenant, page.rows)?;
+            change_filter.since = change_filter.since.max(tenant.created);
+            change_filter.until = change_filter.until.max(change_filter.since);
+            let mut page = changes::list(view, &change_filter, after.as_deref(), keep, full)?;
+            page.rows = name_reuse::retain_own_changes(view, &tenant, page.rows)?;
             Ok(Ok((page, hash_key)))
         };
-        let answered = self.operations.query(freshness, query).await?;
-        let (page, hash_key) = answered.value.map_err(|tenant| ApiError::NotFound {
+        let queried = self.operations.query(freshness, query).await?;
+        let (page, hash_key) = queried.value.map_err(|tenant| ApiError::NotFound {
             object_type: ObjectType::Tenant,
             id: tenant.to_string(),
         })?;
         Ok(ListChangesResponse {
-            next_page_token: page_request.next(page.next.as_deref()),
+            next_page_token: page_request.next_token(page.next.as_deref()),
             changes: page
                 .rows
                 .iter()
-                .map(|(id, change)| shown(*id, change, hash_key))
+                .map(|(id, change)| to_message(*id, change, hash_key))
                 .collect(),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 }
 
-fn matches(request: &ListChangesRequest, change: &Change) -> bool {
+fn matches_filter(request: &ListChangesRequest, change: &Change) -> bool {
     let (destination, route) = changed_objects(change);
     // If an API key was used, the name starts with the key's id, as in `backend/ann@host`.
     let key = change.actor.name.split('/').next();
@@ -190,7 +195,7 @@ fn changed_objects(change: &Change) -> (&str, &str) {
 
 /// Returns the node id of the member that a change affected (0 if none), and the id of the API key that it affected
 /// (empty if none).
-fn cluster_objects(change: &Change) -> (u64, String) {
+fn changed_cluster_objects(change: &Change) -> (u64, String) {
     let object = &change.details.object;
     // A change without a tenant has a node id as its object only if it is a change to the cluster's membership.
     if matches!(
@@ -214,7 +219,7 @@ fn changed_event_type(change: &Change) -> &str {
     if is_of_type { &change.details.object } else { "" }
 }
 
-fn change_fact(fact: Action) -> ChangeFact {
+fn action_to_proto(fact: Action) -> ChangeFact {
     match fact {
         Action::TenantCreated => ChangeFact::TenantCreated,
         Action::TenantUpdated => ChangeFact::TenantUpdated,
@@ -273,13 +278,13 @@ fn request_tag(change: &Change, hash_key: u64) -> String {
         Hmac::<Sha256>::new_from_slice(&hash_key.to_be_bytes()).expect("HMAC takes keys of any length");
     mac.update(change.request_id.as_bytes());
     let digest = mac.finalize().into_bytes();
-    let shown = digest.first_chunk().copied().unwrap_or_default();
-    format!("{:016x}", u64::from_be_bytes(shown))
+    let prefix = digest.first_chunk().copied().unwrap_or_default();
+    format!("{:016x}", u64::from_be_bytes(prefix))
 }
 
-fn message(id: ChangeId, change: &Change, hash_key: u64) -> v1::Change {
+fn change_to_proto(id: ChangeId, change: &Change, hash_key: u64) -> v1::Change {
     let (destination, route) = changed_objects(change);
-    let (node, api_key) = cluster_objects(change);
+    let (node, api_key) = changed_cluster_objects(change);
     let details = &change.details;
     v1::Change {
         change: id.to_string(),
@@ -289,12 +294,12 @@ fn message(id: ChangeId, change: &Change, hash_key: u64) -> v1::Change {
             address: change.actor.address.clone(),
             door_node: change.actor.received_by.0,
         }),
-        fact: i32::from(change_fact(details.action)),
+        fact: i32::from(action_to_proto(details.action)),
         tenant: details.tenant.to_string(),
         destination: destination.to_owned(),
         route: route.to_owned(),
         version: details.version,
-        fields: fields::differences(change),
+        fields: fields::diff_fields(change),
         deliveries_touched: details.count,
         deliveries: details.deliveries.iter().map(ToString::to_string).collect(),
         job: details.job.map_or_else(String::new, |job| JobId(job).to_string()),
@@ -324,26 +329,26 @@ mod tests {
     use pushrail_model::change::Actor;
 
     use super::*;
-    use crate::grpc::test_state::State;
+    use crate::grpc::test_state::TestState;
 
     #[test]
-    fn a_tenant_does_not_see_the_end_of_an_earlier_tenants_removal() {
-        let mut state = State::new();
+    fn hides_removal_of_earlier_same_name_tenant() {
+        let mut state = TestState::new();
         let (acme, actor) = (state.tenant().id, Some(Actor::default()));
-        state.run(Command::RemoveDestination(RemoveDestination {
+        state.apply_command(Command::RemoveDestination(RemoveDestination {
             tenant: acme.clone(),
             id: "hook".parse().unwrap(),
             version: 0,
             request_id: String::new(),
             actor: actor.clone(),
         }));
-        state.run(Command::RemoveTenant(RemoveTenant {
+        state.apply_command(Command::RemoveTenant(RemoveTenant {
             id: acme.clone(),
             version: 0,
             request_id: String::new(),
             actor: None,
         }));
-        state.run(Command::PutTenant(PutTenant {
+        state.apply_command(Command::PutTenant(PutTenant {
             id: acme.clone(),
             description: String::new(),
             request_id: String::new(),
@@ -356,18 +361,18 @@ mod tests {
         let step = removals::next_destination_steps(&state.store, 1)
             .unwrap()
             .remove(0);
-        state.run(Command::CancelDeliveries(step));
-        let wanted = changes::ChangeQuery {
+        state.apply_command(Command::CancelDeliveries(step));
+        let filter = changes::ChangeQuery {
             tenant: Some(acme),
             since: state.tenant().created,
             until: Timestamp::MAX,
             direction: Direction::Ascending,
         };
-        let all = changes::list(&state.store, &wanted, None, |_| true, |_| false)
+        let all = changes::list(&state.store, &filter, None, |_| true, |_| false)
             .unwrap()
             .rows;
 
-        let own = namesakes::own_changes(&state.store, &state.tenant(), all.clone()).unwrap();
+        let own = name_reuse::retain_own_changes(&state.store, &state.tenant(), all.clone()).unwrap();
 
         assert_eq!(all[1].1.details.action, Action::DeliveriesCancelled);
         assert_eq!(own, all[..1]);

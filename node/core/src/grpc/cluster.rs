@@ -24,10 +24,10 @@ use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use crate::convert;
-use crate::grpc::cluster::member_fields::{member, members};
+use crate::grpc::cluster::member_fields::{validate_initial_members, validate_member};
 use crate::grpc::rpc::{RpcResult, read_response, write_response};
 use crate::grpc::{address_check, caller, format, membership, service};
-use crate::operations::error::{ApiError, applied_but};
+use crate::operations::error::{ApiError, read_back_error};
 use crate::operations::status;
 
 pub(crate) mod member_fields;
@@ -36,13 +36,13 @@ pub(super) use member_fields::MEMBERS_MAX;
 
 service!(
     /// Forms and manages the cluster.
-    Cluster
+    ClusterService
 );
 
 #[tonic::async_trait]
-impl cluster_server::Cluster for Cluster {
+impl cluster_server::Cluster for ClusterService {
     async fn init(&self, request: Request<InitClusterRequest>) -> RpcResult<InitClusterResponse> {
-        write_response(self.form(request.into_inner()).await)
+        write_response(self.form_cluster(request.into_inner()).await)
     }
 
     async fn status(&self, _: Request<ClusterStatusRequest>) -> RpcResult<ClusterStatusResponse> {
@@ -55,10 +55,10 @@ impl cluster_server::Cluster for Cluster {
 
     async fn add_member(&self, request: Request<AddMemberRequest>) -> RpcResult<AddMemberResponse> {
         let change = |request: AddMemberRequest| {
-            let (node, addresses) = member("member", request.member)?;
+            let (node, addresses) = validate_member("member", request.member)?;
             Ok(MemberChange::Add { node, addresses })
         };
-        let token = self.change(request, change).await?;
+        let token = self.change_membership(request, change).await?;
         Ok(Response::new(AddMemberResponse { token }))
     }
 
@@ -67,7 +67,7 @@ impl cluster_server::Cluster for Cluster {
             let node = NodeId(request.node);
             Ok(MemberChange::Remove { node })
         };
-        let token = self.change(request, change).await?;
+        let token = self.change_membership(request, change).await?;
         Ok(Response::new(RemoveMemberResponse { token }))
     }
 
@@ -76,68 +76,68 @@ impl cluster_server::Cluster for Cluster {
         request: Request<ReplaceMemberRequest>,
     ) -> RpcResult<ReplaceMemberResponse> {
         let change = |request: ReplaceMemberRequest| {
-            let (successor, addresses) = member("successor", request.successor)?;
+            let (successor, addresses) = validate_member("successor", request.successor)?;
             Ok(MemberChange::Replace {
                 node: NodeId(request.node),
                 successor,
                 addresses,
             })
         };
-        let token = self.change(request, change).await?;
+        let token = self.change_membership(request, change).await?;
         Ok(Response::new(ReplaceMemberResponse { token }))
     }
 
     async fn update_member(&self, request: Request<UpdateMemberRequest>) -> RpcResult<UpdateMemberResponse> {
         let change = |request: UpdateMemberRequest| {
-            let (node, addresses) = member("member", request.member)?;
+            let (node, addresses) = validate_member("member", request.member)?;
             Ok(MemberChange::Move { node, addresses })
         };
-        let token = self.change(request, change).await?;
+        let token = self.change_membership(request, change).await?;
         Ok(Response::new(UpdateMemberResponse { token }))
     }
 }
 
-impl Cluster {
-    async fn change<T>(
+impl ClusterService {
+    async fn change_membership<T>(
         &self,
         request: Request<T>,
         change: impl FnOnce(T) -> Result<MemberChange, ApiError>,
     ) -> Result<String, Status> {
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let change = change(request.into_inner()).map_err(status::write)?;
+        let actor = caller::request_actor(&self.operations, &request).map_err(status::from_write_error)?;
+        let change = change(request.into_inner()).map_err(status::from_write_error)?;
         let changed = Box::pin(membership::change(&self.operations, change, actor));
-        changed.await.map_err(status::write)
+        changed.await.map_err(status::from_write_error)
     }
 
-    async fn form(&self, request: InitClusterRequest) -> Result<InitClusterResponse, ApiError> {
+    async fn form_cluster(&self, request: InitClusterRequest) -> Result<InitClusterResponse, ApiError> {
         let replica = self.operations.replica();
-        let members = members(&request.members, replica.node())?;
+        let members = validate_initial_members(&request.members, replica.node())?;
         if !replica.status().initialised {
-            let wrong_addresses = address_check::wrong_addresses(&members).await;
+            let wrong_addresses = address_check::find_wrong_addresses(&members).await;
             if !wrong_addresses.is_empty() {
-                return Err(ApiError::MembersUnfit(wrong_addresses));
+                return Err(ApiError::MembersIneligible(wrong_addresses));
             }
         }
-        replica.init(members).await.map_err(not_formed)?;
+        replica.init(members).await.map_err(map_init_error)?;
         // The cluster has been formed at this point, so any later error must say that the change was applied.
         let view = replica.view();
-        let row = query::cluster(&view).map_err(|error| applied_but(error.into()))?;
+        let row = query::cluster(&view).map_err(|error| read_back_error(error.into()))?;
         let row = row.ok_or(ApiError::ReadBackFailed {
-            why: "the cluster has no id yet".to_owned(),
+            reason: "the cluster has no id yet".to_owned(),
         })?;
         Ok(InitClusterResponse {
-            cluster: name(row.cluster),
+            cluster: format_cluster_id(row.cluster),
             token: view.token().to_string(),
         })
     }
 
     async fn cluster_status(&self) -> Result<ClusterStatusResponse, ApiError> {
         let replica = self.operations.replica();
-        let here = replica.status();
+        let local_status = replica.status();
         let state_now = replica.lease().state_now();
-        let answered = self
+        let queried = self
             .operations
-            .query_unformed(Freshness::Local, Instant::now(), |view| {
+            .query_allow_uninitialized(Freshness::Local, Instant::now(), |view| {
                 Ok((
                     query::cluster(view)?,
                     query::clock(view)?,
@@ -148,7 +148,7 @@ impl Cluster {
                 ))
             })
             .await?;
-        let (row, clock, format, owned, wishes, issuer) = answered.value;
+        let (row, clock, format, owned, desired_members, issuer) = queried.value;
         let keyring = self.operations.keyring();
         let locked_signing_keys = issuer
             .keys
@@ -159,24 +159,24 @@ impl Cluster {
             *shards.entry(ownership.owner).or_default() += 1;
         }
         let mut response = ClusterStatusResponse {
-            cluster: row.map(|row| name(row.cluster)).unwrap_or_default(),
+            cluster: row.map(|row| format_cluster_id(row.cluster)).unwrap_or_default(),
             // The leader's id is filled in below, and only if the leader has confirmed that a majority still follows
             // it.
             leader_node: 0,
-            term: here.term,
-            committed_index: here.committed.0,
-            answering_node: here.node.0,
+            term: local_status.term,
+            committed_index: local_status.committed.0,
+            answering_node: local_status.node.0,
             members: Vec::new(),
             now: convert::moment(clock.max(state_now)),
             shards_unowned: u32::from(SHARDS).saturating_sub(shards.values().sum()),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
             clocks_apart: String::new(),
             time_ahead: None,
             format,
-            log_bytes: here.log_bytes,
-            log_entries: here.log_entries,
-            snapshot_index: here.snapshot.map_or(0, |index| index.0),
+            log_bytes: local_status.log_bytes,
+            log_entries: local_status.log_entries,
+            snapshot_index: local_status.snapshot.map_or(0, |index| index.0),
             awaits_resume: replica.is_awaiting_resume(),
             disk_reserve_reached: replica.disk_reserve_reached(),
             locked_destinations: keyring.locked_destinations(),
@@ -186,62 +186,64 @@ impl Cluster {
                 false => self.operations.keyless_without_issuer().get(),
             },
         };
-        let seen = if here.initialised {
+        let leader_view = if local_status.initialised {
             replica.cluster_status().await.ok()
         } else {
             None
         };
-        match seen {
-            Some(seen) => {
-                response.leader_node = seen.leader.0;
-                response.term = seen.term;
-                response.committed_index = seen.committed.0;
-                response.time_ahead = seen.time_ahead.map(convert::ahead);
-                response.clocks_apart = seen.clock_skew.clone().unwrap_or_default();
-                let lag = |applied: u64| seen.committed.0.saturating_sub(applied);
-                response.members = seen
+        match leader_view {
+            Some(leader_view) => {
+                response.leader_node = leader_view.leader.0;
+                response.term = leader_view.term;
+                response.committed_index = leader_view.committed.0;
+                response.time_ahead = leader_view.time_ahead.map(convert::clock_offset_to_proto);
+                response.clocks_apart = leader_view.clock_skew.clone().unwrap_or_default();
+                let lag = |applied: u64| leader_view.committed.0.saturating_sub(applied);
+                response.members = leader_view
                     .members
                     .iter()
-                    .map(|member| reported(member, seen.leader, &shards, &lag))
+                    .map(|member| member_to_proto(member, leader_view.leader, &shards, &lag))
                     .collect();
             }
             // There is no leader to ask, so report the members as this node knows them.
-            None => response.members = alone(&here, &shards),
+            None => response.members = members_without_leader(&local_status, &shards),
         }
         for member in &mut response.members {
             let node = member.addresses.as_ref().map_or(0, |addresses| addresses.node);
-            member.removing = wishes.get(&NodeId(node)).is_some_and(DesiredMember::is_retired);
-            if NodeId(node) == here.node {
-                show_build(member, replica.build());
-                show_certificates(member, replica.certificate_expiry());
+            member.removing = desired_members
+                .get(&NodeId(node))
+                .is_some_and(DesiredMember::is_retired);
+            if NodeId(node) == local_status.node {
+                set_build_info(member, replica.build());
+                set_certificate_expiry(member, replica.certificate_expiry());
             }
         }
         Ok(response)
     }
 }
 
-fn not_formed(error: InitError) -> ApiError {
+fn map_init_error(error: InitError) -> ApiError {
     match error {
         InitError::AlreadyInitialised => ApiError::ClusterExists,
-        InitError::Members(why) => ApiError::invalid("members", why),
-        InitError::IneligibleMembers(unfit) => ApiError::MembersUnfit(unfit),
-        InitError::Unfinished(why) | InitError::Stopped(why) => ApiError::Unknown { why },
+        InitError::Members(reason) => ApiError::invalid("members", reason),
+        InitError::IneligibleMembers(ineligible) => ApiError::MembersIneligible(ineligible),
+        InitError::Unfinished(reason) | InitError::Stopped(reason) => ApiError::Unknown { reason },
     }
 }
 
-fn name(cluster: u128) -> String {
+fn format_cluster_id(cluster: u128) -> String {
     format!("{cluster:032x}")
 }
 
 /// Converts a member's status as the leader sees it.
-fn reported(
+fn member_to_proto(
     member: &MemberStatus,
     leader: NodeId,
     shards: &BTreeMap<NodeId, u32>,
     lag: &impl Fn(u64) -> u64,
 ) -> Member {
-    let mut shown = Member {
-        addresses: Some(addresses(member.node, &member.addresses)),
+    let mut message = Member {
+        addresses: Some(addresses_to_proto(member.node, &member.addresses)),
         leader: member.node == leader,
         joining: !member.voter,
         // A new leader has not heard from every member yet. A member without a report is therefore shown as down only
@@ -249,7 +251,7 @@ fn reported(
         live: member.lease_expired.then_some(false),
         lag_entries: lag(0),
         shards_owned: shards.get(&member.node).copied().unwrap_or_default(),
-        clock_ahead: member.clock_ahead.map(convert::ahead),
+        clock_ahead: member.clock_ahead.map(convert::clock_offset_to_proto),
         copying: member.snapshot_progress.map(|copying| Copying {
             sent_bytes: copying.sent,
             total_bytes: copying.bytes,
@@ -259,54 +261,55 @@ fn reported(
     if let Some((report, ago)) = &member.report {
         // A member with a recent report is live even if it has no lease, because no node gets a lease while the clocks
         // differ too much.
-        shown.live = Some(*ago < LEASE_DURATION);
-        shown.last_seen = convert::length(*ago);
-        shown.applied_index = report.applied.0;
-        shown.lag_entries = lag(report.applied.0);
-        shown.queue_depth = report.work.depth;
-        shown.deliveries_per_second = report.work.load.as_ref().map(|load| load.deliveries_per_second);
-        shown.format = report.format;
-        shown.drained = report.drained;
-        shown.locked_destinations = report.locked_destinations;
-        show_build(&mut shown, report.build.as_ref());
-        show_certificates(&mut shown, report.certificates);
-        shown.disk_free_bytes = report.disk.map(|disk| disk.free_bytes);
-        shown.disk_reserve_bytes = report.disk.map(|disk| disk.reserve_bytes);
+        message.live = Some(*ago < LEASE_DURATION);
+        message.last_seen = convert::length(*ago);
+        message.applied_index = report.applied.0;
+        message.lag_entries = lag(report.applied.0);
+        message.queue_depth = report.work.depth;
+        message.deliveries_per_second = report.work.load.as_ref().map(|load| load.deliveries_per_second);
+        message.format = report.format;
+        message.drained = report.drained;
+        message.locked_destinations = report.locked_destinations;
+        set_build_info(&mut message, report.build.as_ref());
+        set_certificate_expiry(&mut message, report.certificates);
+        message.disk_free_bytes = report.disk.map(|disk| disk.free_bytes);
+        message.disk_reserve_bytes = report.disk.map(|disk| disk.reserve_bytes);
         let age = report.work.oldest_due_age;
-        shown.oldest_due_age = convert::length(age).filter(|_| !age.is_zero());
+        message.oldest_due_age = convert::length(age).filter(|_| !age.is_zero());
         // Estimate the time left on the member's lease from when the member last reported. The estimate is an upper
         // bound. A node that lags behind the log gets no lease at all.
         let lease = LEASE_DURATION.saturating_sub(*ago);
-        let holds = !member.lease_expired && !report.behind && !lease.is_zero();
-        shown.lease_remaining = convert::length(lease).filter(|_| holds);
+        let holds_lease = !member.lease_expired && !report.behind && !lease.is_zero();
+        message.lease_remaining = convert::length(lease).filter(|_| holds_lease);
     }
-    shown
+    message
 }
 
-fn show_build(member: &mut Member, build: Option<&BuildInfo>) {
+fn set_build_info(member: &mut Member, build: Option<&BuildInfo>) {
     if let Some(build) = build {
         member.version.clone_from(&build.version);
         member.commit.clone_from(&build.commit);
     }
 }
 
-fn show_certificates(member: &mut Member, expiry: CertificateExpiry) {
+fn set_certificate_expiry(member: &mut Member, expiry: CertificateExpiry) {
     member.api_certificate_expires = expiry.api.and_then(convert::moment);
     member.peer_certificate_expires = expiry.peer.and_then(convert::moment);
     member.peer_ca_expires = expiry.peer_ca.and_then(convert::moment);
 }
 
 /// Returns the members as this node knows them, for use when there is no leader to ask.
-fn alone(here: &Replication, shards: &BTreeMap<NodeId, u32>) -> Vec<Member> {
-    here.members
+fn members_without_leader(local_status: &Replication, shards: &BTreeMap<NodeId, u32>) -> Vec<Member> {
+    local_status
+        .members
         .iter()
         .map(|(node, known)| {
-            let this = *node == here.node;
+            let is_self = *node == local_status.node;
             Member {
-                addresses: Some(addresses(*node, known)),
-                applied_index: if this { here.applied.0 } else { 0 },
-                lag_entries: if this {
-                    here.committed.0.saturating_sub(here.applied.0)
+                addresses: Some(addresses_to_proto(*node, known)),
+                applied_index: if is_self { local_status.applied.0 } else { 0 },
+                lag_entries: if is_self {
+                    local_status.committed.0.saturating_sub(local_status.applied.0)
                 } else {
                     0
                 },
@@ -317,7 +320,7 @@ fn alone(here: &Replication, shards: &BTreeMap<NodeId, u32>) -> Vec<Member> {
         .collect()
 }
 
-fn addresses(node: NodeId, addresses: &NodeAddresses) -> MemberAddresses {
+fn addresses_to_proto(node: NodeId, addresses: &NodeAddresses) -> MemberAddresses {
     MemberAddresses {
         node: node.0,
         peer: addresses.peer.clone(),
@@ -331,8 +334,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_core_that_stopped_meanwhile_is_not_said_to_have_formed_nothing() {
-        let error = not_formed(InitError::Stopped("the disk is full".to_owned()));
+    fn raft_stop_during_init_has_unknown_outcome() {
+        let error = map_init_error(InitError::Stopped("the disk is full".to_owned()));
 
         assert!(matches!(error, ApiError::Unknown { .. }), "{error:?}");
     }

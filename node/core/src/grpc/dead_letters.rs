@@ -35,18 +35,18 @@ use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
 use crate::grpc::{filter, service};
 use crate::operations::error::{ApiError, FieldError, ObjectType};
 use crate::operations::parse;
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::validator::FieldValidator;
 
 /// The approximate size in bytes of a dead letter in a response, assuming a long error message.
 const ROW_BYTES: usize = 1536;
 
 service!(
     /// Lists, replays and discards dead letters.
-    DeadLetters
+    DeadLettersService
 );
 
 #[tonic::async_trait]
-impl dead_letters_server::DeadLetters for DeadLetters {
+impl dead_letters_server::DeadLetters for DeadLettersService {
     async fn list(&self, request: Request<ListDeadLettersRequest>) -> RpcResult<ListDeadLettersResponse> {
         read_response(self.list_page(request.into_inner()).await)
     }
@@ -56,7 +56,7 @@ impl dead_letters_server::DeadLetters for DeadLetters {
         request: Request<ReplayDeadLettersRequest>,
     ) -> RpcResult<ReplayDeadLettersResponse> {
         let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
-        call.run(|_, request, actor, deadline| self.replay_chosen(request, actor, deadline))
+        call.run(|_, request, actor, deadline| self.replay_selected(request, actor, deadline))
             .await
     }
 
@@ -64,7 +64,7 @@ impl dead_letters_server::DeadLetters for DeadLetters {
         &self,
         request: Request<ListDeadLetterCausesRequest>,
     ) -> RpcResult<ListDeadLetterCausesResponse> {
-        read_response(details::causes(&self.operations, request.into_inner()).await)
+        read_response(details::count_by_cause(&self.operations, request.into_inner()).await)
     }
 
     async fn count(&self, request: Request<CountDeadLettersRequest>) -> RpcResult<CountDeadLettersResponse> {
@@ -80,7 +80,7 @@ impl dead_letters_server::DeadLetters for DeadLetters {
         request: Request<DiscardDeadLettersRequest>,
     ) -> RpcResult<DiscardDeadLettersResponse> {
         let call = WriteCall::new(&self.operations, request)?;
-        call.run(|_, request, actor, deadline| self.discard_chosen(request, actor, deadline))
+        call.run(|_, request, actor, deadline| self.discard_selected(request, actor, deadline))
             .await
     }
 
@@ -131,22 +131,23 @@ impl dead_letters_server::DeadLetters for DeadLetters {
     }
 }
 
-impl DeadLetters {
+impl DeadLettersService {
     async fn list_page(&self, request: ListDeadLettersRequest) -> Result<ListDeadLettersResponse, ApiError> {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
-        let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
+        let destination: Option<DestinationId> =
+            filter::parse_optional_id("destination", &request.destination)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let direction = filter::direction(request.order)?;
-        let (since, until) = filter::span(request.since.as_ref(), request.until.as_ref());
+        let direction = filter::parse_direction(request.order)?;
+        let (since, until) = filter::parse_time_range(request.since.as_ref(), request.until.as_ref());
         let filter = dead_letters::DeadLetterFilter {
             destination: None,
-            cause: filter::cause(request.cause)?,
-            status: filter::status(request.status)?,
-            event_type: filter::event_type(&request.event_type)?,
+            cause: filter::parse_cause(request.cause)?,
+            status: filter::parse_status(request.status)?,
+            event_type: filter::parse_event_type(&request.event_type)?,
             since,
             until,
         };
-        let page_request = page_request(&request)?;
+        let page_request = parse_page_request(&request)?;
         let (rows, after) = (page_request.rows, page_request.after.clone());
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             let mut filter = filter.clone();
@@ -156,45 +157,48 @@ impl DeadLetters {
                 };
                 filter.destination = Some(destination.number);
             }
-            let of = (Partition::for_tenant(&tenant.id), tenant.number);
+            let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
             let page = read_page(
                 rows,
                 after.as_deref(),
                 |_| ROW_BYTES,
-                |from, budget| dead_letters::list(view, of, &filter, direction, from, budget),
+                |from, budget| dead_letters::list(view, tenant_key, &filter, direction, from, budget),
             )?;
-            let messages = page.rows.iter().map(|letter| details::letter(view, letter));
+            let messages = page
+                .rows
+                .iter()
+                .map(|dead_letter| details::dead_letter_to_proto(view, dead_letter));
             Ok(Some((
                 messages.collect::<Result<Vec<_>, StoreError>>()?,
                 page.next,
             )))
         };
-        let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
-        let (dead_letters, next) = answered.value.ok_or(ApiError::NotFound {
+        let queried = self.operations.query_tenant(freshness, &tenant, query).await?;
+        let (dead_letters, next) = queried.value.ok_or(ApiError::NotFound {
             object_type: ObjectType::Destination,
             id: request.destination,
         })?;
         Ok(ListDeadLettersResponse {
             dead_letters,
-            next_page_token: page_request.next(next.as_deref()),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            next_page_token: page_request.next_token(next.as_deref()),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 
-    async fn replay_chosen(
+    async fn replay_selected(
         &self,
         request: ReplayDeadLettersRequest,
         actor: Actor,
         deadline: Instant,
     ) -> Result<ReplayDeadLettersResponse, ApiError> {
-        let mut validator = Validator::default();
-        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-        let request_id = validator.request_id(request.request_id);
-        let ids = deliveries(&request.deliveries).map_err(|errors| {
+        let mut validator = FieldValidator::default();
+        let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+        let request_id = validator.request_id_or_new(request.request_id);
+        let ids = parse_delivery_ids(&request.deliveries).map_err(|errors| {
             errors
                 .into_iter()
-                .for_each(|one| validator.reject(&one.field, one.why));
+                .for_each(|error| validator.reject(&error.field, error.reason));
         });
         let (tenant, ids) = validator.finish(tenant.zip(ids.ok()))?;
         let deliveries = self.operations.delivery_keys(&tenant, ids, deadline).await?;
@@ -217,13 +221,13 @@ impl DeadLetters {
             refilter: request.refilter,
             working_key: None,
         };
-        let (answers, token) = self.operations.start_replay(replay, deadline).await?;
+        let (responses, token) = self.operations.start_replay(replay, deadline).await?;
         let results = request
             .deliveries
             .into_iter()
-            .zip(answers)
-            .map(|(delivery, answer)| {
-                let outcome = match answer {
+            .zip(responses)
+            .map(|(delivery, response)| {
+                let outcome = match response {
                     ReplayOutcome::Started => Outcome::Started,
                     ReplayOutcome::Unknown => Outcome::Unknown,
                     // Except for `NotDead`, these results occur only in replays that are not limited to dead letters.
@@ -249,28 +253,28 @@ impl DeadLetters {
         })
     }
 
-    async fn discard_chosen(
+    async fn discard_selected(
         &self,
         request: DiscardDeadLettersRequest,
         actor: Actor,
         deadline: Instant,
     ) -> Result<DiscardDeadLettersResponse, ApiError> {
-        let mut validator = Validator::default();
-        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-        let request_id = validator.request_id(request.request_id);
-        let ids = deliveries(&request.deliveries).map_err(|errors| {
+        let mut validator = FieldValidator::default();
+        let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+        let request_id = validator.request_id_or_new(request.request_id);
+        let ids = parse_delivery_ids(&request.deliveries).map_err(|errors| {
             errors
                 .into_iter()
-                .for_each(|one| validator.reject(&one.field, one.why));
+                .for_each(|error| validator.reject(&error.field, error.reason));
         });
         let (tenant, ids) = validator.finish(tenant.zip(ids.ok()))?;
         let keys = self.operations.delivery_keys(&tenant, ids, deadline).await?;
 
         let discarded = self.operations.discard(tenant, keys, request_id, actor, deadline);
-        let (answers, token) = discarded.await?;
-        let results = request.deliveries.into_iter().zip(answers);
-        let results = results.map(|(delivery, answer)| {
-            let outcome = match answer {
+        let (responses, token) = discarded.await?;
+        let results = request.deliveries.into_iter().zip(responses);
+        let results = results.map(|(delivery, response)| {
+            let outcome = match response {
                 DiscardOutcome::Discarded => discard_result::Outcome::Discarded,
                 DiscardOutcome::NotDead => discard_result::Outcome::NotDead,
                 DiscardOutcome::Unknown => discard_result::Outcome::Unknown,
@@ -287,19 +291,19 @@ impl DeadLetters {
     }
 }
 
-fn page_request(request: &ListDeadLettersRequest) -> Result<PageRequest, ApiError> {
+fn parse_page_request(request: &ListDeadLettersRequest) -> Result<PageRequest, ApiError> {
     let filter = ListDeadLettersRequest {
         page_size: 0,
         page_token: String::new(),
-        order: filter::order(request.order),
+        order: filter::order_or_default(request.order),
         consistency: None,
         ..request.clone()
     };
-    PageRequest::of(request.page_size, &request.page_token, "dead letters", &filter)
+    PageRequest::parse_for_message(request.page_size, &request.page_token, "dead letters", &filter)
 }
 
 /// Parses the ids of selected deliveries.
-pub(super) fn deliveries(texts: &[String]) -> Result<Vec<DeliveryId>, Vec<FieldError>> {
+pub(super) fn parse_delivery_ids(texts: &[String]) -> Result<Vec<DeliveryId>, Vec<FieldError>> {
     let max = limits::COMMAND_REPLAYS_MAX;
     if texts.is_empty() || texts.len() > max {
         return Err(vec![FieldError::new(
@@ -312,7 +316,7 @@ pub(super) fn deliveries(texts: &[String]) -> Result<Vec<DeliveryId>, Vec<FieldE
     for (at, text) in texts.iter().enumerate() {
         match text.parse() {
             Ok(id) => ids.push(id),
-            Err(invalid) => errors.push(FieldError::id(&format!("deliveries[{at}]"), &invalid)),
+            Err(invalid) => errors.push(FieldError::invalid_id(&format!("deliveries[{at}]"), &invalid)),
         }
     }
     if errors.is_empty() { Ok(ids) } else { Err(errors) }
@@ -323,14 +327,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_wrong_delivery_is_named_by_its_place() {
-        let errors = deliveries(&["x".to_owned(), "dlv_1".to_owned()]).unwrap_err();
+    fn reports_index_of_each_invalid_delivery() {
+        let errors = parse_delivery_ids(&["x".to_owned(), "dlv_1".to_owned()]).unwrap_err();
 
-        let fields: Vec<&str> = errors.iter().map(|one| one.field.as_str()).collect();
+        let fields: Vec<&str> = errors.iter().map(|error| error.field.as_str()).collect();
         assert_eq!(fields, ["deliveries[0]", "deliveries[1]"]);
-        assert_eq!(deliveries(&[]).unwrap_err()[0].field, "deliveries");
+        assert_eq!(parse_delivery_ids(&[]).unwrap_err()[0].field, "deliveries");
         assert_eq!(
-            deliveries(&vec!["x".to_owned(); 257]).unwrap_err()[0].field,
+            parse_delivery_ids(&vec!["x".to_owned(); 257]).unwrap_err()[0].field,
             "deliveries"
         );
     }

@@ -6,21 +6,21 @@ use tokio::time::Instant;
 use tonic::Request;
 use tonic::metadata::MetadataMap;
 
-use crate::operations::settings::ANSWER_WITHIN;
+use crate::operations::settings::CALL_TIMEOUT;
 
 /// The time reserved for sending the response back to the caller. If a quarter of the caller's timeout is less than
 /// this, only that quarter is reserved.
-const RETURN_TIME: Duration = Duration::from_millis(100);
+const RESPONSE_MARGIN: Duration = Duration::from_millis(100);
 
 /// Returns the deadline for a call that works with settings or dead letters.
 pub(super) fn call_deadline<T>(request: &Request<T>) -> Instant {
-    deadline(request, ANSWER_WITHIN)
+    deadline_within(request, CALL_TIMEOUT)
 }
 
-/// Returns the deadline of a call. It is normally `usual` from now, but is earlier if the caller's timeout is shorter.
-pub(super) fn deadline<T>(request: &Request<T>, usual: Duration) -> Instant {
+/// Returns the deadline of a call. It is normally `default_timeout` from now, but is earlier if the caller's timeout is shorter.
+pub(super) fn deadline_within<T>(request: &Request<T>, default_timeout: Duration) -> Instant {
     let client_timeout = client_timeout(request.metadata()).unwrap_or(Duration::MAX);
-    Instant::now() + usual.min(client_timeout - RETURN_TIME.min(client_timeout / 4))
+    Instant::now() + default_timeout.min(client_timeout - RESPONSE_MARGIN.min(client_timeout / 4))
 }
 
 /// Parses the header `grpc-timeout`: at most eight digits and a unit.
@@ -44,8 +44,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_waits_for_less_is_answered_before_that() {
-        let usual = Duration::from_secs(5);
+    fn deadline_precedes_client_timeout() {
+        let default_timeout = Duration::from_secs(5);
         for (timeout, within) in [
             (None, 5000),
             (Some("60S"), 5000),
@@ -61,12 +61,12 @@ mod tests {
                     .insert("grpc-timeout", timeout.parse().unwrap());
             }
 
-            let begun = Instant::now();
-            let left = deadline(&request, usual) - begun;
+            let started_at = Instant::now();
+            let remaining = deadline_within(&request, default_timeout) - started_at;
 
-            let late = left.saturating_sub(Duration::from_millis(within));
+            let late = remaining.saturating_sub(Duration::from_millis(within));
             assert!(
-                left >= Duration::from_millis(within) && late < Duration::from_millis(50),
+                remaining >= Duration::from_millis(within) && late < Duration::from_millis(50),
                 "{timeout:?}"
             );
         }

@@ -1,10 +1,10 @@
-//! The `pushrail.v1.Deliveries` service, which lists deliveries and resends them, either individually (`chosen`) or in
+//! The `pushrail.v1.Deliveries` service, which lists deliveries and resends them, either individually (`selected`) or in
 //! bulk (`replays`, `recover` and `backfill`).
 
 mod backfill;
-pub(super) mod chosen;
 mod recover;
 mod replays;
+pub(super) mod selected;
 
 use std::collections::HashMap;
 
@@ -34,18 +34,18 @@ use crate::operations::parse;
 
 service!(
     /// Lists deliveries and sends them again.
-    Deliveries
+    DeliveriesService
 );
 
 #[tonic::async_trait]
-impl deliveries_server::Deliveries for Deliveries {
+impl deliveries_server::Deliveries for DeliveriesService {
     async fn list(&self, request: Request<ListDeliveriesRequest>) -> RpcResult<ListDeliveriesResponse> {
         read_response(self.list_page(request.into_inner()).await)
     }
 
     async fn retry(&self, request: Request<RetryDeliveriesRequest>) -> RpcResult<RetryDeliveriesResponse> {
         let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
-        call.run(chosen::retry).await
+        call.run(selected::retry).await
     }
 
     async fn retry_all(
@@ -89,21 +89,22 @@ impl deliveries_server::Deliveries for Deliveries {
     }
 }
 
-impl Deliveries {
+impl DeliveriesService {
     async fn list_page(&self, request: ListDeliveriesRequest) -> Result<ListDeliveriesResponse, ApiError> {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
-        let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
+        let destination: Option<DestinationId> =
+            filter::parse_optional_id("destination", &request.destination)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let direction = filter::direction(request.order)?;
-        let (since, until) = filter::span(request.since.as_ref(), request.until.as_ref());
+        let direction = filter::parse_direction(request.order)?;
+        let (since, until) = filter::parse_time_range(request.since.as_ref(), request.until.as_ref());
         let filter = deliveries::DeliveryFilter {
             destination: None,
-            state: standing(request.state)?,
-            event_type: filter::event_type(&request.event_type)?,
+            state: parse_state_filter(request.state)?,
+            event_type: filter::parse_event_type(&request.event_type)?,
             since,
             until,
         };
-        let page_request = page_request(&request)?;
+        let page_request = parse_page_request(&request)?;
         let (rows, after) = (page_request.rows, page_request.after.clone());
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             let mut filter = filter.clone();
@@ -113,35 +114,35 @@ impl Deliveries {
                 };
                 filter.destination = Some(destination.number);
             }
-            let page = page(view, tenant, &filter, direction, rows, after.as_deref())?;
-            messages(view, page).map(Some)
+            let page = read_deliveries_page(view, tenant, &filter, direction, rows, after.as_deref())?;
+            page_to_proto(view, page).map(Some)
         };
-        let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
-        let (deliveries, next) = answered.value.ok_or(ApiError::NotFound {
+        let queried = self.operations.query_tenant(freshness, &tenant, query).await?;
+        let (deliveries, next) = queried.value.ok_or(ApiError::NotFound {
             object_type: ObjectType::Destination,
             id: request.destination,
         })?;
         Ok(ListDeliveriesResponse {
             deliveries,
-            next_page_token: page_request.next(next.as_deref()),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            next_page_token: page_request.next_token(next.as_deref()),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 }
 
-fn page_request(request: &ListDeliveriesRequest) -> Result<PageRequest, ApiError> {
+fn parse_page_request(request: &ListDeliveriesRequest) -> Result<PageRequest, ApiError> {
     let filter = ListDeliveriesRequest {
         page_size: 0,
         page_token: String::new(),
-        order: filter::order(request.order),
+        order: filter::order_or_default(request.order),
         consistency: None,
         ..request.clone()
     };
-    PageRequest::of(request.page_size, &request.page_token, "deliveries", &filter)
+    PageRequest::parse_for_message(request.page_size, &request.page_token, "deliveries", &filter)
 }
 
-fn standing(number: i32) -> Result<Option<DeliveryStatus>, ApiError> {
+fn parse_state_filter(number: i32) -> Result<Option<DeliveryStatus>, ApiError> {
     let Ok(state) = v1::DeliveryState::try_from(number) else {
         return Err(ApiError::invalid(
             "state",
@@ -162,7 +163,7 @@ fn standing(number: i32) -> Result<Option<DeliveryStatus>, ApiError> {
 /// Reads a whole page of deliveries with a single query, because each additional query would have to search for the
 /// bounds of the time range again. The page's size in bytes needs no check, because even a thousand deliveries are far
 /// smaller than the largest allowed response.
-fn page(
+fn read_deliveries_page(
     view: &dyn StoreReader,
     tenant: &Tenant,
     filter: &deliveries::DeliveryFilter,
@@ -170,18 +171,18 @@ fn page(
     rows: usize,
     after: Option<&[u8]>,
 ) -> Result<Page<ListedDelivery>, StoreError> {
-    let of = (Partition::for_tenant(&tenant.id), tenant.number);
+    let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
     let mut budget = PageBudget {
         rows,
         reads: limits::LIST_READS_MAX,
     };
-    deliveries::list(view, of, filter, direction, after, &mut budget)
+    deliveries::list(view, tenant_key, filter, direction, after, &mut budget)
 }
 
-type Messages = (Vec<v1::Delivery>, Option<Vec<u8>>);
+type DeliveriesPage = (Vec<v1::Delivery>, Option<Vec<u8>>);
 
 /// Converts deliveries to API messages with public ids. Each destination is looked up only once.
-fn messages(view: &dyn StoreReader, page: Page<ListedDelivery>) -> Result<Messages, StoreError> {
+fn page_to_proto(view: &dyn StoreReader, page: Page<ListedDelivery>) -> Result<DeliveriesPage, StoreError> {
     let mut names: HashMap<DestinationNo, String> = HashMap::new();
     let mut messages = Vec::with_capacity(page.rows.len());
     for found in page.rows {
@@ -201,7 +202,7 @@ fn messages(view: &dyn StoreReader, page: Page<ListedDelivery>) -> Result<Messag
             .get(&key.destination)
             .map(String::as_str)
             .unwrap_or_default();
-        let mut message = convert::delivery(id, name, &found.delivery);
+        let mut message = convert::delivery_to_proto(id, name, &found.delivery);
         if let Some((event_type, accepted)) = found.event {
             message.event_type = event_type.to_string();
             message.accepted = convert::moment(accepted);

@@ -10,17 +10,17 @@ use pushrail_raft::state::view::Freshness;
 use tonic::Request;
 
 use crate::convert;
-use crate::operations::Operations;
-use crate::operations::destination_test::{TestResult, TestSender};
+use crate::operations::ApiOperations;
+use crate::operations::destination_test::{DestinationTestResult, TestSender};
 use crate::operations::error::ApiError;
 use crate::operations::parse;
 
 /// Sends the test event, and returns the request that was sent, the receiver's response and the outcome.
-pub(super) async fn test(
-    operations: &Operations,
+pub(super) async fn send_test_event(
+    operations: &ApiOperations,
     request: Request<TestDestinationRequest>,
 ) -> Result<TestDestinationResponse, ApiError> {
-    let (sender, request) = (sender(&request), request.into_inner());
+    let (sender, request) = (test_sender(&request), request.into_inner());
     let tenant = parse::id("tenant", &request.tenant)?;
     let destination = parse::id("destination", &request.destination)?;
     let freshness = match request.consistency {
@@ -33,11 +33,11 @@ pub(super) async fn test(
         event_type => Some(parse::id("event_type", event_type)?),
     };
     let example = match request.example {
-        true => Some(operations.example_of(freshness, event_type.as_ref()).await?),
+        true => Some(operations.example_payload(freshness, event_type.as_ref()).await?),
         false => None,
     };
     let result = operations
-        .test(
+        .test_destination(
             freshness,
             tenant,
             destination,
@@ -46,39 +46,39 @@ pub(super) async fn test(
             sender,
         )
         .await?;
-    Ok(message(operations.replica().node(), result))
+    Ok(result_to_proto(operations.replica().node(), result))
 }
 
 /// Sends the test event to a destination that has not been saved.
-pub(super) async fn test_draft(
-    operations: &Operations,
+pub(super) async fn send_test_event_to_draft(
+    operations: &ApiOperations,
     request: Request<TestDraftRequest>,
 ) -> Result<TestDraftResponse, ApiError> {
-    let (sender, request) = (sender(&request), request.into_inner());
+    let (sender, request) = (test_sender(&request), request.into_inner());
     let result = operations.test_draft(request, sender).await?;
     Ok(TestDraftResponse {
-        result: Some(message(operations.replica().node(), result)),
+        result: Some(result_to_proto(operations.replica().node(), result)),
     })
 }
 
-fn sender<T>(request: &Request<T>) -> TestSender {
+fn test_sender<T>(request: &Request<T>) -> TestSender {
     request.extensions().get().copied().unwrap_or_default()
 }
 
-fn message(node: NodeId, result: TestResult) -> TestDestinationResponse {
-    let answer = convert::answer(&result.reply.observed, result.reply.protocol_and_headers());
+fn result_to_proto(node: NodeId, result: DestinationTestResult) -> TestDestinationResponse {
+    let response = convert::answer(&result.reply.observed, result.reply.protocol_and_headers());
     let observed = result.reply.observed;
     let mut detail = observed.detail;
-    // A database's error has no status, so it is not in `answer`. It may quote the event, but a test event is not secret.
-    if answer.is_none() && !observed.excerpt.is_empty() {
+    // A database's error has no status, so it is not in `response`. It may quote the event, but a test event is not secret.
+    if response.is_none() && !observed.excerpt.is_empty() {
         detail = format!("{detail}: {}", String::from_utf8_lossy(&observed.excerpt));
         detail.truncate(detail.floor_char_boundary(pushrail_model::limits::DETAIL_BYTES_MAX));
     }
     TestDestinationResponse {
         node: node.0,
         event: result.event_id,
-        request: result.request.map(request),
-        answer,
+        request: result.request.map(request_to_proto),
+        answer: response,
         failure: convert::failure(&result.outcome),
         detail,
         took: convert::span(result.took),
@@ -88,7 +88,7 @@ fn message(node: NodeId, result: TestResult) -> TestDestinationResponse {
     }
 }
 
-fn request(shown: RequestPreview) -> TestRequest {
+fn request_to_proto(shown: RequestPreview) -> TestRequest {
     let headers = shown.headers.into_iter();
     TestRequest {
         method: shown.method,

@@ -24,18 +24,18 @@ use tonic::Request;
 
 use crate::grpc::rpc::{RpcResult, WriteCall, read_response, write_response};
 use crate::grpc::{destination_test, routes, service};
-use crate::operations::error::{ApiError, applied_but};
+use crate::operations::error::{ApiError, read_back_error};
 use crate::operations::parse;
-use crate::operations::settings::Removal;
-use crate::operations::settings::redirects::FromConsole;
+use crate::operations::settings::DeleteRequest;
+use crate::operations::settings::console_update::ConsoleCall;
 
 service!(
     /// Manages destinations and their credentials.
-    Destinations
+    DestinationsService
 );
 
 #[tonic::async_trait]
-impl destinations_server::Destinations for Destinations {
+impl destinations_server::Destinations for DestinationsService {
     async fn create(
         &self,
         request: Request<CreateDestinationRequest>,
@@ -44,19 +44,19 @@ impl destinations_server::Destinations for Destinations {
         let call = call.scoped(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
             let tenant = request.tenant.clone();
-            let (made, route) = operations.create_destination(request, actor, deadline).await?;
+            let (created, route) = operations.create_destination(request, actor, deadline).await?;
             let route = match route {
-                Some(id) => routes::subscription(operations, &tenant, id, &made, deadline).await?,
+                Some(id) => routes::read_initial_route(operations, &tenant, id, &created, deadline).await?,
                 None => None,
             };
             let destination = self
-                .with_counters(&tenant, made.destination, made.token, deadline)
+                .to_proto_with_counters(&tenant, created.destination, created.token, deadline)
                 .await?;
             Ok(CreateDestinationResponse {
                 route,
                 destination: Some(destination),
-                credential: String::from_utf8_lossy(&made.credential).into_owned(),
-                token: made.token.to_string(),
+                credential: String::from_utf8_lossy(&created.credential).into_owned(),
+                token: created.token.to_string(),
             })
         })
         .await
@@ -70,7 +70,7 @@ impl destinations_server::Destinations for Destinations {
     }
 
     async fn get(&self, request: Request<GetDestinationRequest>) -> RpcResult<GetDestinationResponse> {
-        read_response(self.find(request.into_inner()).await)
+        read_response(self.find_destination(request.into_inner()).await)
     }
 
     async fn list(&self, request: Request<ListDestinationsRequest>) -> RpcResult<ListDestinationsResponse> {
@@ -80,7 +80,7 @@ impl destinations_server::Destinations for Destinations {
     async fn pause(&self, request: Request<PauseDestinationRequest>) -> RpcResult<PauseDestinationResponse> {
         let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
-            let paused = operations.set_state(
+            let paused = operations.set_destination_state(
                 &request.tenant,
                 &request.destination,
                 DesiredState::Paused,
@@ -90,7 +90,7 @@ impl destinations_server::Destinations for Destinations {
             );
             let (current, token) = paused.await?;
             let destination = self
-                .with_counters(&request.tenant, current, token, deadline)
+                .to_proto_with_counters(&request.tenant, current, token, deadline)
                 .await?;
             Ok(PauseDestinationResponse {
                 destination: Some(destination),
@@ -106,7 +106,7 @@ impl destinations_server::Destinations for Destinations {
     ) -> RpcResult<ResumeDestinationResponse> {
         let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
-            let resumed = operations.set_state(
+            let resumed = operations.set_destination_state(
                 &request.tenant,
                 &request.destination,
                 DesiredState::Active,
@@ -116,7 +116,7 @@ impl destinations_server::Destinations for Destinations {
             );
             let (current, token) = resumed.await?;
             let destination = self
-                .with_counters(&request.tenant, current, token, deadline)
+                .to_proto_with_counters(&request.tenant, current, token, deadline)
                 .await?;
             Ok(ResumeDestinationResponse {
                 destination: Some(destination),
@@ -127,25 +127,27 @@ impl destinations_server::Destinations for Destinations {
     }
 
     async fn test(&self, request: Request<TestDestinationRequest>) -> RpcResult<TestDestinationResponse> {
-        write_response(destination_test::test(&self.operations, request).await)
+        write_response(destination_test::send_test_event(&self.operations, request).await)
     }
 
     async fn test_draft(&self, request: Request<TestDraftRequest>) -> RpcResult<TestDraftResponse> {
-        write_response(destination_test::test_draft(&self.operations, request).await)
+        write_response(destination_test::send_test_event_to_draft(&self.operations, request).await)
     }
 
     async fn update(
         &self,
         request: Request<UpdateDestinationRequest>,
     ) -> RpcResult<UpdateDestinationResponse> {
-        let console = request.extensions().get::<FromConsole>().cloned();
+        let console = request.extensions().get::<ConsoleCall>().cloned();
         let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
             let tenant = request.tenant.clone();
             let (current, token) = operations
                 .update_destination(request, console, actor, deadline)
                 .await?;
-            let destination = self.with_counters(&tenant, current, token, deadline).await?;
+            let destination = self
+                .to_proto_with_counters(&tenant, current, token, deadline)
+                .await?;
             Ok(UpdateDestinationResponse {
                 destination: Some(destination),
                 token: token.to_string(),
@@ -160,7 +162,7 @@ impl destinations_server::Destinations for Destinations {
     ) -> RpcResult<DeleteDestinationResponse> {
         let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
-            let removal = Removal {
+            let removal = DeleteRequest {
                 tenant: request.tenant,
                 object: request.destination,
                 version: request.version,
@@ -185,7 +187,7 @@ impl destinations_server::Destinations for Destinations {
             let tenant = request.tenant.clone();
             let rotated = operations.rotate_credential(request, actor, deadline).await?;
             let destination = self
-                .with_counters(&tenant, rotated.destination, rotated.token, deadline)
+                .to_proto_with_counters(&tenant, rotated.destination, rotated.token, deadline)
                 .await?;
             Ok(RotateCredentialResponse {
                 destination: Some(destination),
@@ -197,25 +199,26 @@ impl destinations_server::Destinations for Destinations {
     }
 }
 
-impl Destinations {
+impl DestinationsService {
     /// Builds the API message for a destination that was just written. Its counters and owner are read from a state
     /// that includes the write.
-    async fn with_counters(
+    async fn to_proto_with_counters(
         &self,
         tenant: &str,
         destination: destination::Destination,
         token: ConsistencyToken,
         deadline: Instant,
     ) -> Result<Destination, ApiError> {
-        let tenant: TenantId = parse::id("tenant", tenant).map_err(applied_but)?;
+        let tenant: TenantId = parse::id("tenant", tenant).map_err(read_back_error)?;
         let now = self.operations.replica().lease().state_now();
-        let query =
-            move |view: &dyn StoreReader, tenant: &Tenant| read::message(view, tenant, &destination, now);
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| {
+            read::destination_to_proto(view, tenant, &destination, now)
+        };
         let freshness = Freshness::AtLeast(token);
         let read = self
             .operations
-            .query_tenant_by(freshness, deadline, &tenant, query);
-        Ok(read.await.map_err(applied_but)?.value)
+            .query_tenant_until(freshness, deadline, &tenant, query);
+        Ok(read.await.map_err(read_back_error)?.value)
     }
 }
 
@@ -224,7 +227,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_credential_is_never_in_a_destination() {
+    fn destination_message_omits_credential() {
         let destination = destination::Destination {
             id: "hook".parse().unwrap(),
             number: pushrail_model::ids::DestinationNo(1),
@@ -248,9 +251,9 @@ mod tests {
         };
 
         let tenant = "acme".parse().unwrap();
-        let shown =
-            crate::convert::destination::message(&tenant, &destination, Default::default(), None, None);
+        let message =
+            crate::convert::destination::to_proto(&tenant, &destination, Default::default(), None, None);
 
-        assert!(!format!("{shown:?}").contains("whsec_hidden"));
+        assert!(!format!("{message:?}").contains("whsec_hidden"));
     }
 }

@@ -18,23 +18,23 @@ use pushrail_model::tenant::Tenant;
 use tonic::Request;
 
 use crate::convert;
-use crate::grpc::page::{PAGE_BYTES_WANTED, PageRequest};
+use crate::grpc::page::{PAGE_BYTES_TARGET, PageRequest};
 use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
 use crate::grpc::service;
 use crate::operations::error::{ApiError, ObjectType};
-use crate::operations::event_types::full_type;
-use crate::operations::{Operations, parse};
+use crate::operations::event_types::read_type_with_documents;
+use crate::operations::{ApiOperations, parse};
 
 /// The time limit of an import, which parses a large document and then proposes up to thousands of commands.
-const IMPORT_WITHIN: Duration = Duration::from_secs(110);
+const IMPORT_TIMEOUT: Duration = Duration::from_secs(110);
 
 service!(
     /// Manages the catalogue of event types.
-    EventTypes
+    EventTypesService
 );
 
 #[tonic::async_trait]
-impl event_types_server::EventTypes for EventTypes {
+impl event_types_server::EventTypes for EventTypesService {
     async fn create(&self, request: Request<CreateEventTypeRequest>) -> RpcResult<CreateEventTypeResponse> {
         let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
         call.run(|operations, request, actor, deadline| async move {
@@ -42,7 +42,7 @@ impl event_types_server::EventTypes for EventTypes {
             let created = operations.create_event_type(request, actor, deadline);
             let ((registered, documents), token) = created.await?;
             Ok(CreateEventTypeResponse {
-                event_type: Some(message(name, registered, documents)),
+                event_type: Some(event_type_to_proto(name, registered, documents)),
                 token: token.to_string(),
             })
         })
@@ -50,7 +50,7 @@ impl event_types_server::EventTypes for EventTypes {
     }
 
     async fn get(&self, request: Request<GetEventTypeRequest>) -> RpcResult<GetEventTypeResponse> {
-        read_response(self.find(request.into_inner()).await)
+        read_response(self.find_event_type(request.into_inner()).await)
     }
 
     async fn list(&self, request: Request<ListEventTypesRequest>) -> RpcResult<ListEventTypesResponse> {
@@ -64,7 +64,7 @@ impl event_types_server::EventTypes for EventTypes {
             let updated = operations.update_event_type(request, actor, deadline);
             let ((registered, documents), token) = updated.await?;
             Ok(UpdateEventTypeResponse {
-                event_type: Some(message(name, registered, documents)),
+                event_type: Some(event_type_to_proto(name, registered, documents)),
                 token: token.to_string(),
             })
         })
@@ -83,40 +83,40 @@ impl event_types_server::EventTypes for EventTypes {
     }
 
     async fn import(&self, request: Request<ImportEventTypesRequest>) -> RpcResult<ImportEventTypesResponse> {
-        let call = WriteCall::new(&self.operations, request)?.with_timeout(IMPORT_WITHIN);
-        call.run(Operations::import_event_types).await
+        let call = WriteCall::new(&self.operations, request)?.with_timeout(IMPORT_TIMEOUT);
+        call.run(ApiOperations::import_event_types).await
     }
 }
 
-impl EventTypes {
-    async fn find(&self, request: GetEventTypeRequest) -> Result<GetEventTypeResponse, ApiError> {
+impl EventTypesService {
+    async fn find_event_type(&self, request: GetEventTypeRequest) -> Result<GetEventTypeResponse, ApiError> {
         let name: EventType = parse::id("event_type", &request.event_type)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let answered = self
+        let queried = self
             .operations
-            .query(freshness, move |view| full_type(view, &name))
+            .query(freshness, move |view| read_type_with_documents(view, &name))
             .await?;
-        let (registered, documents) = answered.value.ok_or_else(|| ApiError::NotFound {
+        let (registered, documents) = queried.value.ok_or_else(|| ApiError::NotFound {
             object_type: ObjectType::EventType,
             id: request.event_type.clone(),
         })?;
         Ok(GetEventTypeResponse {
-            event_type: Some(message(request.event_type, registered, documents)),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            event_type: Some(event_type_to_proto(request.event_type, registered, documents)),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 
     async fn list_page(&self, request: ListEventTypesRequest) -> Result<ListEventTypesResponse, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let filter = ["event types", request.tenant.as_str()];
-        let page_request = PageRequest::read(request.page_size, &request.page_token, &filter)?;
-        let page = Page {
-            after: page_request.after_text()?.unwrap_or_default().to_owned(),
+        let page_request = PageRequest::parse(request.page_size, &request.page_token, &filter)?;
+        let page = EventTypePageQuery {
+            after: page_request.cursor_as_str()?.unwrap_or_default().to_owned(),
             rows: page_request.rows,
             is_brief: request.brief,
         };
-        let answered = if request.tenant.is_empty() {
+        let queried = if request.tenant.is_empty() {
             self.operations
                 .query(freshness, move |view| page.read(view, None))
                 .await?
@@ -125,27 +125,27 @@ impl EventTypes {
             let query = move |view: &dyn StoreReader, tenant: &Tenant| page.read(view, Some(tenant));
             self.operations.query_tenant(freshness, &tenant, query).await?
         };
-        let (event_types, more) = answered.value;
+        let (event_types, more) = queried.value;
         let last = event_types.last().filter(|_| more);
         Ok(ListEventTypesResponse {
-            next_page_token: page_request.next(last.map(|last| last.event_type.as_bytes())),
+            next_page_token: page_request.next_token(last.map(|last| last.event_type.as_bytes())),
             event_types,
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 }
 
 /// The requested part of the list of event types.
 #[derive(Clone)]
-struct Page {
+struct EventTypePageQuery {
     /// The last name of the previous page, or empty.
     after: String,
     rows: usize,
     is_brief: bool,
 }
 
-impl Page {
+impl EventTypePageQuery {
     /// Returns the page's event types, and whether more follow.
     fn read(
         &self,
@@ -163,7 +163,7 @@ impl Page {
             .into_iter()
             .filter(|(name, _)| name.as_str() > self.after.as_str())
         {
-            if rows.len() >= self.rows || bytes >= PAGE_BYTES_WANTED {
+            if rows.len() >= self.rows || bytes >= PAGE_BYTES_TARGET {
                 return Ok((rows, true));
             }
             let documents = match self.is_brief || registered.version == 0 {
@@ -171,14 +171,14 @@ impl Page {
                 false => event_types::documents(view, &name)?,
             };
             bytes += 512 + registered.description.len() + documents.schema.len() + documents.example.len();
-            rows.push(message(name.to_string(), registered, documents));
+            rows.push(event_type_to_proto(name.to_string(), registered, documents));
         }
         Ok((rows, false))
     }
 }
 
 /// Converts an event type to the API's message type. An unregistered event type has version 0.
-fn message(name: String, registered: RegisteredType, documents: TypeDocuments) -> v1::EventType {
+fn event_type_to_proto(name: String, registered: RegisteredType, documents: TypeDocuments) -> v1::EventType {
     let is_registered = registered.version > 0;
     v1::EventType {
         event_type: name,

@@ -23,70 +23,70 @@ use pushrail_raft::state::view::Freshness;
 use tonic::Request;
 
 use crate::convert;
-use crate::grpc::deliveries::chosen;
+use crate::grpc::deliveries::selected;
 use crate::grpc::events::explain::{DestinationContext, ExplainInput};
-use crate::grpc::request_heads::RequestHeads;
+use crate::grpc::request_heads::RequestReconstructor;
 use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
 use crate::grpc::{caller, deadline, filter, service};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::status;
-use crate::operations::{Operations, parse};
+use crate::operations::{ApiOperations, parse};
 
 service!(
     /// Lists, reads, explains and replays events.
-    Events
+    EventsService
 );
 
 #[tonic::async_trait]
-impl events_server::Events for Events {
+impl events_server::Events for EventsService {
     async fn list(&self, request: Request<ListEventsRequest>) -> RpcResult<ListEventsResponse> {
-        let wait = list::wait(request.get_ref()).map_err(status::read)?;
-        let until = deadline::deadline(&request, wait);
+        let wait = list::parse_wait(request.get_ref()).map_err(status::from_read_error)?;
+        let until = deadline::deadline_within(&request, wait);
         read_response(list::list(&self.operations, request.get_ref(), until).await)
     }
 
     async fn expunge(&self, request: Request<ExpungeEventRequest>) -> RpcResult<ExpungeEventResponse> {
         let call = WriteCall::new(&self.operations, request)?;
-        call.run(Operations::expunge_event).await
+        call.run(ApiOperations::expunge_event).await
     }
 
     async fn get(&self, request: Request<GetEventRequest>) -> RpcResult<GetEventResponse> {
-        let own = caller::own_tenant(&request);
-        read_response(self.find(request.into_inner(), own).await)
+        let own_tenant = caller::tenant_scope(&request);
+        read_response(self.find_event(request.into_inner(), own_tenant).await)
     }
 
     async fn explain(&self, request: Request<ExplainEventRequest>) -> RpcResult<ExplainEventResponse> {
-        let own = caller::own_tenant(&request);
-        read_response(self.explain_event(request.into_inner(), own).await)
+        let own_tenant = caller::tenant_scope(&request);
+        read_response(self.explain_event(request.into_inner(), own_tenant).await)
     }
 
     async fn replay(&self, request: Request<ReplayEventRequest>) -> RpcResult<ReplayEventResponse> {
         let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
-        call.run(chosen::replay_event).await
+        call.run(selected::replay_event).await
     }
 }
 
-impl Events {
+impl EventsService {
     /// Returns the tenant and the event that a request names. If the request has no tenant, the event is looked up in
-    /// `own`, the tenant to which the caller is limited. If `own` is `None`, all tenants are searched.
+    /// `own_tenant`, the tenant to which the caller is limited. If `own_tenant` is `None`, all tenants are searched.
     ///
     /// Invariant: if the caller is limited to one tenant, no other tenant is searched. Neither the response nor its
     /// timing can therefore reveal whether another tenant has the event.
-    async fn locate(
+    async fn resolve_event(
         &self,
         (tenant, event): (&str, &str),
-        own: Option<TenantId>,
+        own_tenant: Option<TenantId>,
         freshness: Freshness,
     ) -> Result<(TenantId, EventId), ApiError> {
-        let named: Option<TenantId> = filter::named("tenant", tenant)?;
+        let named: Option<TenantId> = filter::parse_optional_id("tenant", tenant)?;
         let id: EventId = search::extract_event_id(event).map_or_else(|| parse::id("event", event), Ok)?;
-        if let Some(tenant) = named.or(own) {
+        if let Some(tenant) = named.or(own_tenant) {
             return Ok((tenant, id));
         }
         let probe = move |view: &dyn StoreReader| find::find_tenant(view, id);
         match self.operations.query(freshness, probe).await?.value {
             TenantLookup::Tenant(tenant) => Ok((tenant, id)),
-            TenantLookup::Missing => Err(not_found(id)),
+            TenantLookup::Missing => Err(not_found_error(id)),
             TenantLookup::TooManyTenants => Err(ApiError::invalid(
                 "tenant",
                 "required, because this cluster has too many tenants to search them all",
@@ -94,66 +94,67 @@ impl Events {
         }
     }
 
-    async fn find(
+    async fn find_event(
         &self,
         request: GetEventRequest,
-        own: Option<TenantId>,
+        own_tenant: Option<TenantId>,
     ) -> Result<GetEventResponse, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let named = (request.tenant.as_str(), request.event.as_str());
-        let (tenant, id) = self.locate(named, own, freshness).await?;
-        let query = move |view: &dyn StoreReader, tenant: &Tenant| match of_tenant(tenant, id) {
+        let (tenant, id) = self.resolve_event(named, own_tenant, freshness).await?;
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| match may_belong_to_tenant(tenant, id) {
             true => event::event(view, tenant.number, id),
             false => Ok(None),
         };
-        let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
-        let found = answered.value.ok_or_else(|| not_found(id))?;
-        let payload = convert::payload(&found.new.payload).ok_or_else(|| unreadable(id))?;
+        let queried = self.operations.query_tenant(freshness, &tenant, query).await?;
+        let found = queried.value.ok_or_else(|| not_found_error(id))?;
+        let payload = convert::payload_bytes(&found.new.payload).ok_or_else(|| unreadable_error(id))?;
         Ok(GetEventResponse {
-            event: Some(convert::event(&tenant, &found, payload)),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            event: Some(convert::event_to_proto(&tenant, &found, payload)),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 
     async fn explain_event(
         &self,
         request: ExplainEventRequest,
-        own: Option<TenantId>,
+        own_tenant: Option<TenantId>,
     ) -> Result<ExplainEventResponse, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let named = (request.tenant.as_str(), request.event.as_str());
-        let (tenant, id) = self.locate(named, own, freshness).await?;
+        let (tenant, id) = self.resolve_event(named, own_tenant, freshness).await?;
         // Take the current time from the lease, because the time stored in the state advances only with writes.
         let state_now = self.operations.replica().lease().state_now();
-        let query = move |view: &dyn StoreReader, tenant: &Tenant| input(view, tenant, id, state_now);
-        let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
-        let mut input = answered.value.ok_or_else(|| not_found(id))?;
-        for (one, context) in input.explained.deliveries.iter().zip(&mut input.contexts) {
+        let query =
+            move |view: &dyn StoreReader, tenant: &Tenant| read_explain_input(view, tenant, id, state_now);
+        let queried = self.operations.query_tenant(freshness, &tenant, query).await?;
+        let mut input = queried.value.ok_or_else(|| not_found_error(id))?;
+        for (delivery, context) in input.explained.deliveries.iter().zip(&mut input.contexts) {
             context.locked = self
                 .operations
-                .locked(&tenant, &one.destination)
+                .decryption_error(&tenant, &delivery.destination)
                 .unwrap_or_default();
         }
         let mut explanation = explain::explain(&tenant, &input);
-        explanation.applied = answered.token.to_string();
-        explanation.age = answered.age.and_then(convert::length);
+        explanation.applied = queried.token.to_string();
+        explanation.age = queried.age.and_then(convert::length);
         Ok(explanation)
     }
 }
 
 /// Whether an event id can belong to this tenant. That is possible only if the id encodes the tenant's partition.
-fn of_tenant(tenant: &Tenant, id: EventId) -> bool {
+fn may_belong_to_tenant(tenant: &Tenant, id: EventId) -> bool {
     Partition::for_tenant(&tenant.id) == id.partition
 }
 
-fn unreadable(id: EventId) -> ApiError {
+fn unreadable_error(id: EventId) -> ApiError {
     ApiError::Unreadable {
-        why: format!("the payload of {id} cannot be decompressed"),
+        reason: format!("the payload of {id} cannot be decompressed"),
     }
 }
 
-fn not_found(id: EventId) -> ApiError {
+fn not_found_error(id: EventId) -> ApiError {
     ApiError::NotFound {
         object_type: ObjectType::Event,
         id: id.to_string(),
@@ -162,7 +163,7 @@ fn not_found(id: EventId) -> ApiError {
 
 /// Returns the tenant's routes, plus the earlier versions of any routes that have changed or been deleted since the
 /// event was routed.
-fn routes(
+fn read_route_versions(
     view: &dyn StoreReader,
     tenant: &Tenant,
     event: &pushrail_model::event::Event,
@@ -177,29 +178,29 @@ fn routes(
 }
 
 /// Reads the data for an event's explanation from a single view of the state.
-fn input(
+fn read_explain_input(
     view: &dyn StoreReader,
     tenant: &Tenant,
     id: EventId,
     state_now: Timestamp,
 ) -> Result<Option<ExplainInput>, StoreError> {
-    if !of_tenant(tenant, id) {
+    if !may_belong_to_tenant(tenant, id) {
         return Ok(None);
     }
     let Some(explained) = event::explain(view, tenant.number, id, explain::ATTEMPTS_MAX)? else {
         return Ok(None);
     };
-    let mut heads = RequestHeads::new(view);
+    let mut heads = RequestReconstructor::new(view);
     let contexts = explained
         .deliveries
         .iter()
-        .map(|one| {
-            let requests = heads.of_delivery(&one.attempts, &explained.event)?;
-            destination_context(view, tenant, &one.destination, requests)
+        .map(|delivery| {
+            let requests = heads.for_delivery(&delivery.attempts, &explained.event)?;
+            destination_context(view, tenant, &delivery.destination, requests)
         })
         .collect::<Result<Vec<_>, StoreError>>()?;
     Ok(Some(ExplainInput {
-        routes: routes(view, tenant, &explained.event)?,
+        routes: read_route_versions(view, tenant, &explained.event)?,
         now: query::clock(view)?.max(state_now),
         explained,
         contexts,

@@ -15,7 +15,7 @@ use crate::operations::parse;
 const STATUS_MAX: u32 = 999;
 
 /// Parses a cause; unspecified means any.
-pub(super) fn cause(number: i32) -> Result<Option<Cause>, ApiError> {
+pub(super) fn parse_cause(number: i32) -> Result<Option<Cause>, ApiError> {
     let Ok(cause) = v1::Cause::try_from(number) else {
         return Err(ApiError::invalid(
             "cause",
@@ -41,7 +41,7 @@ pub(super) fn cause(number: i32) -> Result<Option<Cause>, ApiError> {
 }
 
 /// Parses a status; 0 means any.
-pub(super) fn status(status: u32) -> Result<Option<u16>, ApiError> {
+pub(super) fn parse_status(status: u32) -> Result<Option<u16>, ApiError> {
     match u16::try_from(status) {
         Ok(0) => Ok(None),
         Ok(known) if status <= STATUS_MAX => Ok(Some(known)),
@@ -53,7 +53,7 @@ pub(super) fn status(status: u32) -> Result<Option<u16>, ApiError> {
 }
 
 /// Parses an event type; empty means any.
-pub(super) fn event_type(text: &str) -> Result<Option<EventType>, ApiError> {
+pub(super) fn parse_event_type(text: &str) -> Result<Option<EventType>, ApiError> {
     match text {
         "" => Ok(None),
         text => parse::id("event_type", text).map(Some),
@@ -61,7 +61,7 @@ pub(super) fn event_type(text: &str) -> Result<Option<EventType>, ApiError> {
 }
 
 /// Parses an id; empty means any.
-pub(super) fn named<T>(field: &str, text: &str) -> Result<Option<T>, ApiError>
+pub(super) fn parse_optional_id<T>(field: &str, text: &str) -> Result<Option<T>, ApiError>
 where
     T: std::str::FromStr<Err = pushrail_model::ids::InvalidId>,
 {
@@ -72,7 +72,7 @@ where
 }
 
 /// Parses a time range. An omitted bound leaves that end of the range open.
-pub(super) fn span(
+pub(super) fn parse_time_range(
     since: Option<&Timestamp>,
     until: Option<&Timestamp>,
 ) -> (time::Timestamp, time::Timestamp) {
@@ -84,7 +84,7 @@ pub(super) fn span(
 
 /// Replaces an unspecified sort order with the default order. A page token then stays valid whether a request omits the
 /// order or explicitly asks for the default.
-pub(super) fn order(order: i32) -> i32 {
+pub(super) fn order_or_default(order: i32) -> i32 {
     match v1::Order::try_from(order) {
         Ok(v1::Order::Unspecified) => v1::Order::NewestFirst.into(),
         Ok(_) | Err(_) => order,
@@ -92,7 +92,7 @@ pub(super) fn order(order: i32) -> i32 {
 }
 
 /// Parses the order.
-pub(super) fn direction(order: i32) -> Result<Direction, ApiError> {
+pub(super) fn parse_direction(order: i32) -> Result<Direction, ApiError> {
     match v1::Order::try_from(order) {
         Ok(v1::Order::Unspecified | v1::Order::NewestFirst) => Ok(Direction::Descending),
         Ok(v1::Order::OldestFirst) => Ok(Direction::Ascending),
@@ -107,26 +107,29 @@ pub(super) fn direction(order: i32) -> Result<Direction, ApiError> {
 mod tests {
     use super::*;
 
-    fn field<T: std::fmt::Debug>(refused: Result<T, ApiError>) -> String {
-        match refused {
+    fn invalid_field<T: std::fmt::Debug>(rejected: Result<T, ApiError>) -> String {
+        match rejected {
             Err(ApiError::Invalid(errors)) => errors[0].field.clone(),
             other => panic!("{other:?}"),
         }
     }
 
     #[test]
-    fn what_is_absent_narrows_nothing_and_what_is_wrong_is_named() {
-        assert_eq!(cause(0), Ok(None));
-        assert_eq!(cause(v1::Cause::Auth.into()), Ok(Some(Cause::Auth)));
-        assert_eq!((status(0), status(503)), (Ok(None), Ok(Some(503))));
-        assert_eq!(direction(0), Ok(Direction::Descending));
-        assert_eq!(direction(2), Ok(Direction::Ascending));
-        assert_eq!(event_type(""), Ok(None));
-        assert_eq!(span(None, None), (time::Timestamp::ZERO, time::Timestamp::MAX));
-        assert_eq!(field(cause(99)), "cause");
-        assert_eq!(field(status(1000)), "status");
-        assert_eq!(field(status(70_000)), "status");
-        assert_eq!(field(direction(7)), "order");
-        assert_eq!(field(event_type("a b")), "event_type");
+    fn accepts_empty_and_names_invalid_filters() {
+        assert_eq!(parse_cause(0), Ok(None));
+        assert_eq!(parse_cause(v1::Cause::Auth.into()), Ok(Some(Cause::Auth)));
+        assert_eq!((parse_status(0), parse_status(503)), (Ok(None), Ok(Some(503))));
+        assert_eq!(parse_direction(0), Ok(Direction::Descending));
+        assert_eq!(parse_direction(2), Ok(Direction::Ascending));
+        assert_eq!(parse_event_type(""), Ok(None));
+        assert_eq!(
+            parse_time_range(None, None),
+            (time::Timestamp::ZERO, time::Timestamp::MAX)
+        );
+        assert_eq!(invalid_field(parse_cause(99)), "cause");
+        assert_eq!(invalid_field(parse_status(1000)), "status");
+        assert_eq!(invalid_field(parse_status(70_000)), "status");
+        assert_eq!(invalid_field(parse_direction(7)), "order");
+        assert_eq!(invalid_field(parse_event_type("a b")), "event_type");
     }
 }

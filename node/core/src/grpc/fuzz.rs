@@ -20,24 +20,28 @@ use pushrail_model::token::ConsistencyToken;
 use pushrail_model::units::{parse_duration, parse_size};
 
 use crate::grpc::page::PageRequest;
-use crate::grpc::test_state::State;
+use crate::grpc::test_state::TestState;
 
 #[test]
-fn a_page_token_is_accepted_only_as_it_was_written() {
-    let first = PageRequest::read(0, "", &["events"]).unwrap();
+fn rejects_mutated_page_token() {
+    let first = PageRequest::parse(0, "", &["events"]).unwrap();
 
-    Fuzzer::new([first.next(Some(b"position"))])
+    Fuzzer::new([first.next_token(Some(b"position"))])
         .cases(500)
         .run_text(|token| {
-            if let Ok(page) = PageRequest::read(0, token, &["events"]) {
-                assert_eq!(page.next(page.after.as_deref()), token);
+            if let Ok(page) = PageRequest::parse(0, token, &["events"]) {
+                assert_eq!(page.next_token(page.after.as_deref()), token);
             }
         });
 }
 
 /// Reads one row from each of a tenant's lists. Returns the number of rows that were read, and the positions at which
 /// the lists continue.
-fn list_all(state: &State, of: (Partition, TenantNo), from: Option<&[u8]>) -> (usize, Vec<Vec<u8>>) {
+fn list_all(
+    state: &TestState,
+    tenant_key: (Partition, TenantNo),
+    from: Option<&[u8]>,
+) -> (usize, Vec<Vec<u8>>) {
     let (read, budget) = (&state.store, || PageBudget { rows: 1, reads: 100 });
     let (mut rows, mut positions) = (0, Vec::new());
     macro_rules! add {
@@ -49,22 +53,22 @@ fn list_all(state: &State, of: (Partition, TenantNo), from: Option<&[u8]>) -> (u
     }
     let (since, until) = (Timestamp::ZERO, Timestamp::MAX);
     for destination in [None, Some(DestinationNo(1))] {
-        let of_deliveries = deliveries::DeliveryFilter {
+        let deliveries_filter = deliveries::DeliveryFilter {
             destination,
             ..Default::default()
         };
-        let of_attempts = attempts::AttemptFilter {
+        let attempts_filter = attempts::AttemptFilter {
             destination,
             ..Default::default()
         };
-        let of_letters = dead_letters::DeadLetterFilter {
+        let dead_letters_filter = dead_letters::DeadLetterFilter {
             destination,
             ..Default::default()
         };
         for direction in [Direction::Ascending, Direction::Descending] {
             add!(events::list(
                 read,
-                of,
+                tenant_key,
                 &Default::default(),
                 direction,
                 from,
@@ -73,39 +77,51 @@ fn list_all(state: &State, of: (Partition, TenantNo), from: Option<&[u8]>) -> (u
             ));
             add!(deliveries::list(
                 read,
-                of,
-                &of_deliveries,
+                tenant_key,
+                &deliveries_filter,
                 direction,
                 from,
                 &mut budget()
             ));
             add!(attempts::list(
                 read,
-                of,
-                &of_attempts,
+                tenant_key,
+                &attempts_filter,
                 direction,
                 from,
                 &mut budget()
             ));
             add!(dead_letters::list(
                 read,
-                of,
-                &of_letters,
+                tenant_key,
+                &dead_letters_filter,
                 direction,
                 from,
                 &mut budget()
             ));
-            let wanted = changes::ChangeQuery {
+            let filter = changes::ChangeQuery {
                 tenant: None,
                 since,
                 until,
                 direction,
             };
-            changes::list(read, &wanted, from, |_| true, |_| true).unwrap();
+            changes::list(read, &filter, from, |_| true, |_| true).unwrap();
         }
-        add!(recorded::list(read, of, &of_attempts, from, &mut budget()));
-        add!(dead_letters::count_by_cause(read, of, destination, from, 1));
-        let wanted = replays::ReplaySelection {
+        add!(recorded::list(
+            read,
+            tenant_key,
+            &attempts_filter,
+            from,
+            &mut budget()
+        ));
+        add!(dead_letters::count_by_cause(
+            read,
+            tenant_key,
+            destination,
+            from,
+            1
+        ));
+        let filter = replays::ReplaySelection {
             since,
             until,
             failed_only: false,
@@ -113,7 +129,7 @@ fn list_all(state: &State, of: (Partition, TenantNo), from: Option<&[u8]>) -> (u
             include_excluded: false,
         };
         positions.extend(
-            replays::count_deliveries(read, of, destination, wanted, 2, from, 1)
+            replays::count_deliveries(read, tenant_key, destination, filter, 2, from, 1)
                 .unwrap()
                 .next,
         );
@@ -123,8 +139,8 @@ fn list_all(state: &State, of: (Partition, TenantNo), from: Option<&[u8]>) -> (u
 }
 
 #[test]
-fn no_forged_position_fails_a_list_or_shows_rows_of_another_tenant() {
-    let mut state = State::new();
+fn forged_cursor_never_fails_or_leaks_rows() {
+    let mut state = TestState::new();
     for _ in 0..3 {
         let event = state.publish("order.paid");
         state.deliver(event, &"order.paid".parse().unwrap());
@@ -145,8 +161,8 @@ fn no_forged_position_fails_a_list_or_shows_rows_of_another_tenant() {
 }
 
 #[test]
-fn any_id_that_is_accepted_is_the_same_after_printing() {
-    fn check<T: FromStr + Display + PartialEq + Debug>(text: &str) {
+fn accepted_ids_round_trip() {
+    fn assert_round_trip<T: FromStr + Display + PartialEq + Debug>(text: &str) {
         if let Ok(id) = text.parse::<T>() {
             assert_eq!(id.to_string().parse::<T>().ok(), Some(id));
         }
@@ -174,19 +190,19 @@ fn any_id_that_is_accepted_is_the_same_after_printing() {
     Fuzzer::new(ids.iter().chain(&others))
         .memory(64 * 1024, 32)
         .run_text(|text| {
-            check::<EventId>(text);
-            check::<DeliveryId>(text);
-            check::<JobId>(text);
-            check::<TenantId>(text);
-            check::<EventType>(text);
-            check::<Pattern>(text);
-            check::<ConsistencyToken>(text);
+            assert_round_trip::<EventId>(text);
+            assert_round_trip::<DeliveryId>(text);
+            assert_round_trip::<JobId>(text);
+            assert_round_trip::<TenantId>(text);
+            assert_round_trip::<EventType>(text);
+            assert_round_trip::<Pattern>(text);
+            assert_round_trip::<ConsistencyToken>(text);
             assert!(parse_duration(text).is_none() || parse_size(text).is_none());
         });
 }
 
 #[test]
-fn no_search_text_yields_an_empty_attribute_or_an_empty_text() {
+fn search_never_parses_to_empty_term() {
     let seeds = ["order = 17", "key:a", "\"#17\"", "evt_00r001k3abf8knze0000000"];
     let tokens = ["=", " ", "\"", "“", "\u{200b}", "dlv_", "att_"];
 

@@ -31,14 +31,14 @@ use crate::grpc::{
     api_keys, attempts, changes, cluster, dead_letters, deliveries, destinations, event_types, events,
     issuer, kinds, maintenance, nodes, portal, publisher, routes, stats, tenants,
 };
-use crate::readiness::Readiness;
+use crate::readiness::NodeReadiness;
 
 /// How often readiness is checked. This is much shorter than a lease, so the loss of a lease is reported promptly.
-const INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What a service needs to serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Needs {
+enum ServiceRequirement {
     /// The service needs a majority of the nodes, because it writes or calls the leader.
     Quorum,
     /// The service needs only this node's copy of the cluster's state.
@@ -49,33 +49,75 @@ enum Needs {
 
 /// Each service's name in health checks, and what the service needs in order to serve. The empty name stands for the
 /// whole node.
-const SERVICES: [(&str, Needs); 19] = [
-    ("", Needs::Quorum),
-    (PublisherServer::<publisher::Publisher>::NAME, Needs::Quorum),
-    (TenantsServer::<tenants::Tenants>::NAME, Needs::Quorum),
+const SERVICES: [(&str, ServiceRequirement); 19] = [
+    ("", ServiceRequirement::Quorum),
     (
-        DestinationsServer::<destinations::Destinations>::NAME,
-        Needs::Quorum,
+        PublisherServer::<publisher::PublisherService>::NAME,
+        ServiceRequirement::Quorum,
     ),
-    (RoutesServer::<routes::Routes>::NAME, Needs::Quorum),
     (
-        DeadLettersServer::<dead_letters::DeadLetters>::NAME,
-        Needs::Quorum,
+        TenantsServer::<tenants::TenantsService>::NAME,
+        ServiceRequirement::Quorum,
     ),
-    (EventTypesServer::<event_types::EventTypes>::NAME, Needs::Quorum),
-    (PortalServer::<portal::Portal>::NAME, Needs::Quorum),
-    (IssuerServer::<issuer::Issuer>::NAME, Needs::Quorum),
-    (EventsServer::<events::Events>::NAME, Needs::State),
-    (StatsServer::<stats::Stats>::NAME, Needs::State),
-    (AttemptsServer::<attempts::Attempts>::NAME, Needs::State),
-    (DeliveriesServer::<deliveries::Deliveries>::NAME, Needs::State),
-    (ChangesServer::<changes::Changes>::NAME, Needs::State),
-    (KindsServer::<kinds::Kinds>::NAME, Needs::Node),
-    (ApiKeysServer::<api_keys::ApiKeys>::NAME, Needs::Quorum),
-    (MaintenanceServer::<maintenance::Maintenance>::NAME, Needs::Quorum),
+    (
+        DestinationsServer::<destinations::DestinationsService>::NAME,
+        ServiceRequirement::Quorum,
+    ),
+    (
+        RoutesServer::<routes::RoutesService>::NAME,
+        ServiceRequirement::Quorum,
+    ),
+    (
+        DeadLettersServer::<dead_letters::DeadLettersService>::NAME,
+        ServiceRequirement::Quorum,
+    ),
+    (
+        EventTypesServer::<event_types::EventTypesService>::NAME,
+        ServiceRequirement::Quorum,
+    ),
+    (
+        PortalServer::<portal::PortalService>::NAME,
+        ServiceRequirement::Quorum,
+    ),
+    (
+        IssuerServer::<issuer::IssuerService>::NAME,
+        ServiceRequirement::Quorum,
+    ),
+    (
+        EventsServer::<events::EventsService>::NAME,
+        ServiceRequirement::State,
+    ),
+    (
+        StatsServer::<stats::StatsService>::NAME,
+        ServiceRequirement::State,
+    ),
+    (
+        AttemptsServer::<attempts::AttemptsService>::NAME,
+        ServiceRequirement::State,
+    ),
+    (
+        DeliveriesServer::<deliveries::DeliveriesService>::NAME,
+        ServiceRequirement::State,
+    ),
+    (
+        ChangesServer::<changes::ChangesService>::NAME,
+        ServiceRequirement::State,
+    ),
+    (KindsServer::<kinds::KindsService>::NAME, ServiceRequirement::Node),
+    (
+        ApiKeysServer::<api_keys::ApiKeysService>::NAME,
+        ServiceRequirement::Quorum,
+    ),
+    (
+        MaintenanceServer::<maintenance::MaintenanceService>::NAME,
+        ServiceRequirement::Quorum,
+    ),
     // The cluster service must be available before the cluster is formed, and while the cluster is unhealthy.
-    (ClusterServer::<cluster::Cluster>::NAME, Needs::Node),
-    (NodesServer::<nodes::Nodes>::NAME, Needs::Node),
+    (
+        ClusterServer::<cluster::ClusterService>::NAME,
+        ServiceRequirement::Node,
+    ),
+    (NodesServer::<nodes::NodesService>::NAME, ServiceRequirement::Node),
 ];
 
 /// Which services a node can currently provide.
@@ -92,24 +134,24 @@ enum ServingLevel {
 }
 
 impl ServingLevel {
-    fn of(readiness: &Readiness) -> (Self, Option<String>) {
-        if let Some(why) = readiness.why_unavailable() {
-            return (Self::Nothing, Some(why));
+    fn from_readiness(readiness: &NodeReadiness) -> (Self, Option<String>) {
+        if let Some(reason) = readiness.unavailable_reason() {
+            return (Self::Nothing, Some(reason));
         }
-        match readiness.why_no_quorum() {
-            Some(why) if readiness.has_no_cluster() => (Self::NoCluster, Some(why)),
-            Some(why) => (Self::NoQuorum, Some(why)),
+        match readiness.no_quorum_reason() {
+            Some(reason) if readiness.has_no_cluster() => (Self::NoCluster, Some(reason)),
+            Some(reason) => (Self::NoQuorum, Some(reason)),
             None => (Self::All, None),
         }
     }
 
-    fn serves(self, needs: Needs) -> ServingStatus {
-        match (self, needs) {
+    fn status_for(self, requirement: ServiceRequirement) -> ServingStatus {
+        match (self, requirement) {
             (Self::All, _)
-            | (Self::NoQuorum, Needs::State | Needs::Node)
-            | (Self::NoCluster, Needs::Node) => ServingStatus::Serving,
-            (Self::NoQuorum, Needs::Quorum)
-            | (Self::NoCluster, Needs::Quorum | Needs::State)
+            | (Self::NoQuorum, ServiceRequirement::State | ServiceRequirement::Node)
+            | (Self::NoCluster, ServiceRequirement::Node) => ServingStatus::Serving,
+            (Self::NoQuorum, ServiceRequirement::Quorum)
+            | (Self::NoCluster, ServiceRequirement::Quorum | ServiceRequirement::State)
             | (Self::Nothing, _) => ServingStatus::NotServing,
         }
     }
@@ -117,12 +159,12 @@ impl ServingLevel {
 
 /// Reports the health of the node's services.
 #[derive(Clone, Debug)]
-pub(crate) struct Health {
+pub(crate) struct GrpcHealth {
     reporter: HealthReporter,
 }
 
-impl Health {
-    /// Creates the health reporter. Until `follow` runs, only the services that work without a cluster are reported as
+impl GrpcHealth {
+    /// Creates the health reporter. Until `track_readiness` runs, only the services that work without a cluster are reported as
     /// serving.
     pub(super) async fn new(reporter: HealthReporter) -> Self {
         let this = Self { reporter };
@@ -131,23 +173,25 @@ impl Health {
     }
 
     /// Keeps the reported health in line with the node's readiness, until the future is dropped.
-    pub(crate) async fn follow(self, readiness: Readiness) {
-        let mut tick = tokio::time::interval(INTERVAL);
+    pub(crate) async fn track_readiness(self, readiness: NodeReadiness) {
+        let mut tick = tokio::time::interval(POLL_INTERVAL);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut reported = ServingLevel::NoCluster;
         loop {
             tick.tick().await;
-            let (level, why) = ServingLevel::of(&readiness);
+            let (level, reason) = ServingLevel::from_readiness(&readiness);
             // Report only changes, so that clients that watch the health get no redundant updates.
             if level == reported {
                 continue;
             }
-            match why {
+            match reason {
                 None => info!("all gRPC services are available on this node"),
-                Some(why) if level == ServingLevel::Nothing => {
-                    info!(%why, "all gRPC services are unavailable on this node")
+                Some(reason) if level == ServingLevel::Nothing => {
+                    info!(why = %reason, "all gRPC services are unavailable on this node")
                 }
-                Some(why) => warn!(%why, "gRPC services that need a quorum are unavailable on this node"),
+                Some(reason) => {
+                    warn!(why = %reason, "gRPC services that need a quorum are unavailable on this node")
+                }
             }
             self.report(level).await;
             reported = level;
@@ -155,13 +199,15 @@ impl Health {
     }
 
     /// Reports all services as not serving, because the node is stopping.
-    pub(crate) async fn stopping(&self) {
+    pub(crate) async fn report_stopping(&self) {
         self.report(ServingLevel::Nothing).await;
     }
 
     async fn report(&self, level: ServingLevel) {
-        for (name, needs) in SERVICES {
-            self.reporter.set_service_status(name, level.serves(needs)).await;
+        for (name, requirement) in SERVICES {
+            self.reporter
+                .set_service_status(name, level.status_for(requirement))
+                .await;
         }
     }
 }
@@ -171,7 +217,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_service_of_the_contract_is_known_to_health() {
+    fn health_covers_every_api_service() {
         let contract = pushrail_api::FILE_DESCRIPTOR_SET;
         let contract = <prost_types::FileDescriptorSet as prost::Message>::decode(contract).unwrap();
         let mut names: Vec<String> = Vec::new();
@@ -189,26 +235,29 @@ mod tests {
     }
 
     #[test]
-    fn a_node_apart_serves_what_it_can_do_alone() {
-        assert_eq!(ServingLevel::All.serves(Needs::Quorum), ServingStatus::Serving);
+    fn isolated_node_serves_local_services() {
         assert_eq!(
-            ServingLevel::NoQuorum.serves(Needs::Quorum),
-            ServingStatus::NotServing
-        );
-        assert_eq!(
-            ServingLevel::NoQuorum.serves(Needs::State),
+            ServingLevel::All.status_for(ServiceRequirement::Quorum),
             ServingStatus::Serving
         );
         assert_eq!(
-            ServingLevel::NoCluster.serves(Needs::State),
+            ServingLevel::NoQuorum.status_for(ServiceRequirement::Quorum),
             ServingStatus::NotServing
         );
         assert_eq!(
-            ServingLevel::NoCluster.serves(Needs::Node),
+            ServingLevel::NoQuorum.status_for(ServiceRequirement::State),
             ServingStatus::Serving
         );
         assert_eq!(
-            ServingLevel::Nothing.serves(Needs::Node),
+            ServingLevel::NoCluster.status_for(ServiceRequirement::State),
+            ServingStatus::NotServing
+        );
+        assert_eq!(
+            ServingLevel::NoCluster.status_for(ServiceRequirement::Node),
+            ServingStatus::Serving
+        );
+        assert_eq!(
+            ServingLevel::Nothing.status_for(ServiceRequirement::Node),
             ServingStatus::NotServing
         );
     }

@@ -12,27 +12,28 @@ use crate::convert;
 use crate::grpc::deadline::call_deadline;
 use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
 use crate::grpc::service;
-use crate::operations::settings::issuer::message;
+use crate::operations::settings::issuer::read_as_proto;
 use crate::operations::{parse, status};
 
 service!(
     /// Manages the issuer.
-    Issuer
+    IssuerService
 );
 
 #[tonic::async_trait]
-impl issuer_server::Issuer for Issuer {
+impl issuer_server::Issuer for IssuerService {
     async fn get(&self, request: Request<GetIssuerRequest>) -> RpcResult<GetIssuerResponse> {
-        let freshness = parse::freshness(request.get_ref().consistency.as_ref()).map_err(status::read)?;
+        let freshness =
+            parse::freshness(request.get_ref().consistency.as_ref()).map_err(status::from_read_error)?;
         let replica = self.operations.replica().clone();
         let read = self
             .operations
-            .query(freshness, move |view| message(&replica, view));
-        let answered = read.await.map_err(status::read)?;
+            .query(freshness, move |view| read_as_proto(&replica, view));
+        let queried = read.await.map_err(status::from_read_error)?;
         Ok(Response::new(GetIssuerResponse {
-            issuer: Some(answered.value),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            issuer: Some(queried.value),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         }))
     }
 
@@ -78,8 +79,11 @@ impl issuer_server::Issuer for Issuer {
     }
 
     async fn get_subject(&self, request: Request<GetSubjectRequest>) -> RpcResult<GetSubjectResponse> {
-        let tenant: TenantId = parse::id("tenant", &request.get_ref().tenant).map_err(status::read)?;
-        let found = self.operations.subject(&tenant, call_deadline(&request));
+        let tenant: TenantId =
+            parse::id("tenant", &request.get_ref().tenant).map_err(status::from_read_error)?;
+        let found = self
+            .operations
+            .get_or_create_subject(&tenant, call_deadline(&request));
         read_response(found.await)
     }
 }

@@ -25,26 +25,29 @@ use crate::grpc::deadline::call_deadline;
 use crate::grpc::rpc::{RpcResult, read_response};
 use crate::grpc::service;
 use crate::operations::error::{ApiError, ObjectType};
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::validator::FieldValidator;
 use crate::operations::status;
 
 /// The placeholder in setup steps if the tenant's subject is unknown.
-const SUBJECT: &str = "SUBJECT_OF_THE_TENANT";
+const SUBJECT_PLACEHOLDER: &str = "SUBJECT_OF_THE_TENANT";
 
 service!(
     /// Describes the destination types.
-    Kinds
+    KindsService
 );
 
 #[tonic::async_trait]
-impl kinds_server::Kinds for Kinds {
+impl kinds_server::Kinds for KindsService {
     async fn get(&self, request: Request<GetKindRequest>) -> RpcResult<GetKindResponse> {
         let name = request.into_inner().kind;
         match registry::find_adapter(&name) {
             Some(adapter) => Ok(Response::new(GetKindResponse {
-                kind: Some(offered(adapter, self.has_issuer().map_err(status::read)?)),
+                kind: Some(describe_kind(
+                    adapter,
+                    self.has_issuer().map_err(status::from_read_error)?,
+                )),
             })),
-            None => Err(status::read(ApiError::NotFound {
+            None => Err(status::from_read_error(ApiError::NotFound {
                 object_type: ObjectType::Kind,
                 id: name,
             })),
@@ -52,12 +55,12 @@ impl kinds_server::Kinds for Kinds {
     }
 
     async fn list(&self, _: Request<ListKindsRequest>) -> RpcResult<ListKindsResponse> {
-        let has_issuer = self.has_issuer().map_err(status::read)?;
+        let has_issuer = self.has_issuer().map_err(status::from_read_error)?;
         let mut kinds: Vec<Kind> = registry::all_adapters()
             .iter()
-            .map(|adapter| offered(*adapter, has_issuer))
+            .map(|adapter| describe_kind(*adapter, has_issuer))
             .collect();
-        kinds.sort_by(|one, other| one.kind.cmp(&other.kind));
+        kinds.sort_by(|left, right| left.kind.cmp(&right.kind));
         Ok(Response::new(ListKindsResponse { kinds }))
     }
 
@@ -66,7 +69,7 @@ impl kinds_server::Kinds for Kinds {
     }
 }
 
-impl Kinds {
+impl KindsService {
     fn has_issuer(&self) -> Result<bool, ApiError> {
         Ok(query::issuer(&self.operations.replica().view())?.is_enabled())
     }
@@ -80,17 +83,23 @@ impl Kinds {
         let issuer = query::issuer(&self.operations.replica().view())?;
         let example = issuer.is_enabled().then_some(FederatedPrincipal {
             issuer: &issuer.url,
-            subject: SUBJECT,
+            subject: SUBJECT_PLACEHOLDER,
         });
         let mut steps = setup_steps(request, example)?;
-        let needs_subject = |step: &SetupStep| step.text.contains(SUBJECT) || step.code.contains(SUBJECT);
+        let needs_subject = |step: &SetupStep| {
+            step.text.contains(SUBJECT_PLACEHOLDER) || step.code.contains(SUBJECT_PLACEHOLDER)
+        };
         if example.is_none() || !steps.steps.iter().any(needs_subject) {
             return Ok(steps);
         }
         let caller = call.extensions().get::<Caller>();
         let tenant = request.tenant_name.parse::<TenantId>().ok();
-        if let Some(tenant) = tenant.filter(|tenant| caller.is_none_or(|caller| caller.reads(tenant))) {
-            match self.operations.subject(&tenant, call_deadline(call)).await {
+        if let Some(tenant) = tenant.filter(|tenant| caller.is_none_or(|caller| caller.can_read(tenant))) {
+            match self
+                .operations
+                .get_or_create_subject(&tenant, call_deadline(call))
+                .await
+            {
                 Ok(found) => {
                     let (issuer, subject) = (found.issuer.as_str(), found.subject.as_str());
                     return setup_steps(request, Some(FederatedPrincipal { issuer, subject }));
@@ -116,16 +125,18 @@ fn setup_steps(
             id: request.kind.clone(),
         });
     }
-    let or = |given: &str, default: &str| if given.is_empty() { default } else { given }.to_owned();
-    let mut validator = Validator::default();
-    validator.size("settings", &request.settings, limits::SETTINGS_BYTES_MAX);
-    validator.size("credential", &request.credential, limits::CREDENTIAL_BYTES_MAX);
-    let tenant: Option<TenantId> = validator.id("tenant_name", &or(&request.tenant_name, "TENANT"));
-    let event_type: Option<EventType> = validator.id("event_type", &or(&request.event_type, "order.paid"));
+    let or_default = |input: &str, default: &str| if input.is_empty() { default } else { input }.to_owned();
+    let mut validator = FieldValidator::default();
+    validator.check_length("settings", &request.settings, limits::SETTINGS_BYTES_MAX);
+    validator.check_length("credential", &request.credential, limits::CREDENTIAL_BYTES_MAX);
+    let tenant: Option<TenantId> =
+        validator.parse_id("tenant_name", &or_default(&request.tenant_name, "TENANT"));
+    let event_type: Option<EventType> =
+        validator.parse_id("event_type", &or_default(&request.event_type, "order.paid"));
     let (tenant, event_type) = validator.finish(tenant.zip(event_type))?;
 
-    let mut validator = Validator::default();
-    let made = validator.adapter_result(setup::generate_steps(DestinationDraft {
+    let mut validator = FieldValidator::default();
+    let generated = validator.collect_adapter_errors(setup::generate_steps(DestinationDraft {
         kind: &request.kind,
         settings: &request.settings,
         credential: &request.credential,
@@ -133,8 +144,8 @@ fn setup_steps(
         event_type: event_type.as_str(),
         principal,
     }));
-    let made = validator.finish(made)?;
-    let steps = made.steps.into_iter().map(|step| SetupStep {
+    let generated = validator.finish(generated)?;
+    let steps = generated.steps.into_iter().map(|step| SetupStep {
         text: step.text,
         language: step.language.to_owned(),
         code: step.code,
@@ -142,22 +153,22 @@ fn setup_steps(
     Ok(SetupKindResponse {
         steps: steps.collect(),
         issuer: principal.map_or("", |principal| principal.issuer).to_owned(),
-        warnings: made.warnings.iter().map(ToString::to_string).collect(),
+        warnings: generated.warnings.iter().map(ToString::to_string).collect(),
     })
 }
 
 /// Returns a destination's response rules. The list is empty if this version does not know the destination's type.
-pub(super) fn rules_of(destination: &v1::Destination) -> Vec<KindRule> {
+pub(super) fn response_rules(destination: &v1::Destination) -> Vec<KindRule> {
     let Some(adapter) = registry::find_adapter(&destination.kind) else {
         return Vec::new();
     };
     let table = retry_statuses::effective_rules(adapter.spec(), destination.settings.as_bytes());
-    table.iter().map(rule).collect()
+    table.iter().map(rule_to_proto).collect()
 }
 
 /// Describes a destination type as the cluster offers it. Without an issuer, only a stored key gives access.
-fn offered(adapter: &dyn Adapter, has_issuer: bool) -> Kind {
-    let mut kind = message(adapter.spec());
+fn describe_kind(adapter: &dyn Adapter, has_issuer: bool) -> Kind {
+    let mut kind = spec_to_proto(adapter.spec());
     if has_issuer {
         return kind;
     }
@@ -173,20 +184,20 @@ fn offered(adapter: &dyn Adapter, has_issuer: bool) -> Kind {
     kind
 }
 
-fn message(spec: &AdapterSpec) -> Kind {
+fn spec_to_proto(spec: &AdapterSpec) -> Kind {
     Kind {
         kind: spec.kind.to_owned(),
         family: spec.family.name().to_owned(),
         description: spec.summary.to_owned(),
-        settings: spec.settings.iter().map(field).collect(),
-        credential: spec.credential.iter().map(field).collect(),
-        rules: spec.rules().map(rule).collect(),
+        settings: spec.settings.iter().map(field_to_proto).collect(),
+        credential: spec.credential.iter().map(field_to_proto).collect(),
+        rules: spec.rules().map(rule_to_proto).collect(),
         repeats: spec.deduplication.to_owned(),
         batch_events_max: u32::try_from(spec.batch.events_max).unwrap_or(u32::MAX),
     }
 }
 
-fn field(field: &FieldSpec) -> KindField {
+fn field_to_proto(field: &FieldSpec) -> KindField {
     let (presence, default_value) = match field.presence {
         FieldPresence::Required => (v1::Presence::Required, ""),
         FieldPresence::Generated => (v1::Presence::Made, ""),
@@ -199,48 +210,48 @@ fn field(field: &FieldSpec) -> KindField {
         form: field.form.to_string(),
         description: field.docs.to_owned(),
         example: field.example.to_owned(),
-        ..typed(&field.form)
+        ..field_type_to_proto(&field.form)
     }
 }
 
 /// Converts a field's type and limits.
-fn typed(form: &ValueType) -> KindField {
-    let of = |r#type: FieldType| KindField {
+fn field_type_to_proto(form: &ValueType) -> KindField {
+    let with_type = |r#type: FieldType| KindField {
         r#type: i32::from(r#type),
         ..KindField::default()
     };
     match form {
-        ValueType::Text(_) => of(FieldType::Text),
-        ValueType::Secret(_) => of(FieldType::Secret),
-        ValueType::Url => of(FieldType::Url),
-        ValueType::Server { .. } | ValueType::Servers { .. } => of(FieldType::Server),
+        ValueType::Text(_) => with_type(FieldType::Text),
+        ValueType::Secret(_) => with_type(FieldType::Secret),
+        ValueType::Url => with_type(FieldType::Url),
+        ValueType::Server { .. } | ValueType::Servers { .. } => with_type(FieldType::Server),
         ValueType::Number { min, max } => KindField {
             min: *min,
             max: *max,
-            ..of(FieldType::Number)
+            ..with_type(FieldType::Number)
         },
         ValueType::Choice(choices) => KindField {
             choices: choices.iter().map(|choice| (*choice).to_owned()).collect(),
-            ..of(FieldType::Choice)
+            ..with_type(FieldType::Choice)
         },
-        ValueType::Flag => of(FieldType::Flag),
+        ValueType::Flag => with_type(FieldType::Flag),
         ValueType::Duration { max } => KindField {
             longest: convert::length(*max),
-            ..of(FieldType::Duration)
+            ..with_type(FieldType::Duration)
         },
         ValueType::Size { max } => KindField {
             max: u64::try_from(*max).unwrap_or(u64::MAX),
-            ..of(FieldType::Size)
+            ..with_type(FieldType::Size)
         },
-        ValueType::Map(_) => of(FieldType::Map),
+        ValueType::Map(_) => with_type(FieldType::Map),
         ValueType::Group(fields) => KindField {
-            fields: fields.iter().map(field).collect(),
-            ..of(FieldType::Group)
+            fields: fields.iter().map(field_to_proto).collect(),
+            ..with_type(FieldType::Group)
         },
     }
 }
 
-fn rule(rule: &OutcomeRule) -> KindRule {
+fn rule_to_proto(rule: &OutcomeRule) -> KindRule {
     let (class, cause) = match rule.class {
         OutcomeClass::Delivered => (RuleClass::Delivered, v1::Cause::Unspecified),
         OutcomeClass::Transient(cause) => (RuleClass::Transient, convert::cause(cause)),
@@ -261,10 +272,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_kind_shows_every_rule_in_the_order_in_which_it_is_tried() {
+    fn kind_lists_rules_in_evaluation_order() {
         let spec = registry::find_adapter("webhook").unwrap().spec();
 
-        let kind = message(spec);
+        let kind = spec_to_proto(spec);
 
         let shown: Vec<&str> = kind.rules.iter().map(|rule| rule.on.as_str()).collect();
         let tried: Vec<String> = spec.rules().map(|rule| rule.condition.to_string()).collect();

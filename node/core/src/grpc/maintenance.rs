@@ -13,55 +13,59 @@ use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use crate::grpc::caller;
-use crate::grpc::maintenance::backups::Backups;
+use crate::grpc::maintenance::backups::ActiveBackups;
 use crate::grpc::rpc::{RpcResult, read_response};
-use crate::operations::Operations;
-use crate::operations::error::applied_but;
-use crate::operations::settings::ANSWER_WITHIN;
+use crate::operations::ApiOperations;
+use crate::operations::error::read_back_error;
+use crate::operations::settings::CALL_TIMEOUT;
 use crate::operations::status;
 
 /// Backs up, resumes and verifies the cluster.
-pub(super) struct Maintenance {
-    operations: Operations,
-    backups: Backups,
+pub(super) struct MaintenanceService {
+    operations: ApiOperations,
+    backups: ActiveBackups,
 }
 
-impl Maintenance {
+impl MaintenanceService {
     /// Creates the service.
-    pub(super) fn new(operations: &Operations) -> Self {
+    pub(super) fn new(operations: &ApiOperations) -> Self {
         Self {
             operations: operations.clone(),
-            backups: Backups::new(),
+            backups: ActiveBackups::new(),
         }
     }
 
     /// Proposes a command, and waits until this node has applied it.
-    async fn carry_out(&self, command: Command) -> Result<AppliedProposal, Status> {
-        let deadline = Instant::now() + ANSWER_WITHIN;
+    async fn propose_and_await_apply(&self, command: Command) -> Result<AppliedProposal, Status> {
+        let deadline = Instant::now() + CALL_TIMEOUT;
         let proposed = self
             .operations
             .propose(command, deadline)
             .await
-            .map_err(status::write)?;
-        let left = deadline.saturating_duration_since(Instant::now());
+            .map_err(status::from_write_error)?;
+        let remaining = deadline.saturating_duration_since(Instant::now());
         let applied = self
             .operations
             .replica()
-            .await_applied(proposed.index, left)
+            .await_applied(proposed.index, remaining)
             .await;
-        applied.map_err(|error| status::write(applied_but(error.into())))?;
+        applied.map_err(|error| status::from_write_error(read_back_error(error.into())))?;
         Ok(proposed)
     }
 }
 
 #[tonic::async_trait]
-impl maintenance_server::Maintenance for Maintenance {
+impl maintenance_server::Maintenance for MaintenanceService {
     async fn start_backup(
         &self,
         request: Request<v1::StartBackupRequest>,
     ) -> RpcResult<v1::StartBackupResponse> {
-        let actor = caller::actor(&self.operations, &request).map_err(status::read)?;
-        let started = self.backups.start(&self.operations).await.map_err(status::read)?;
+        let actor = caller::request_actor(&self.operations, &request).map_err(status::from_read_error)?;
+        let started = self
+            .backups
+            .start(&self.operations)
+            .await
+            .map_err(status::from_read_error)?;
         tracing::info!(actor = actor.name, address = actor.address, "backup started");
         Ok(Response::new(started))
     }
@@ -87,20 +91,21 @@ impl maintenance_server::Maintenance for Maintenance {
         _: Request<v1::PreviewResumeRequest>,
     ) -> RpcResult<v1::PreviewResumeResponse> {
         let now = self.operations.replica().lease().wall_now();
-        let answered = self
+        let queried = self
             .operations
-            .query(Freshness::Linearizable, move |view| preview::of(view, now))
+            .query(Freshness::Linearizable, move |view| preview::build(view, now))
             .await;
-        Ok(Response::new(answered.map_err(status::read)?.value))
+        Ok(Response::new(queried.map_err(status::from_read_error)?.value))
     }
 
     async fn resume(
         &self,
         request: Request<v1::ResumeClusterRequest>,
     ) -> RpcResult<v1::ResumeClusterResponse> {
-        let actor = Some(caller::actor(&self.operations, &request).map_err(status::write)?);
+        let actor =
+            Some(caller::request_actor(&self.operations, &request).map_err(status::from_write_error)?);
         let proposed = self
-            .carry_out(Command::ResumeCluster(ResumeCluster { actor }))
+            .propose_and_await_apply(Command::ResumeCluster(ResumeCluster { actor }))
             .await?;
         Ok(Response::new(v1::ResumeClusterResponse {
             token: proposed.token.to_string(),
@@ -108,7 +113,9 @@ impl maintenance_server::Maintenance for Maintenance {
     }
 
     async fn verify(&self, _: Request<v1::VerifyClusterRequest>) -> RpcResult<v1::VerifyClusterResponse> {
-        let proposed = self.carry_out(Command::VerifyState(VerifyState)).await?;
+        let proposed = self
+            .propose_and_await_apply(Command::VerifyState(VerifyState))
+            .await?;
         Ok(Response::new(v1::VerifyClusterResponse {
             index: proposed.index.0,
         }))
@@ -120,12 +127,12 @@ impl maintenance_server::Maintenance for Maintenance {
     ) -> RpcResult<v1::GetVerificationResponse> {
         let latest = self.operations.replica().last_state_comparison();
         Ok(Response::new(
-            latest.as_ref().map(verification).unwrap_or_default(),
+            latest.as_ref().map(comparison_to_proto).unwrap_or_default(),
         ))
     }
 }
 
-fn verification(comparison: &StateComparison) -> v1::GetVerificationResponse {
+fn comparison_to_proto(comparison: &StateComparison) -> v1::GetVerificationResponse {
     let outcome = match comparison.outcome() {
         ComparisonOutcome::Running => VerificationOutcome::Running,
         ComparisonOutcome::Agreed => VerificationOutcome::Agreed,

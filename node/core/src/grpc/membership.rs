@@ -17,41 +17,41 @@ use tokio::time::Instant;
 
 use crate::grpc::address_check;
 use crate::grpc::cluster::MEMBERS_MAX;
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, FieldError};
-use crate::operations::settings::ANSWER_WITHIN;
+use crate::operations::settings::CALL_TIMEOUT;
 
 /// The maximum number of tries to validate and propose a membership change. Another try is needed when a concurrent
 /// change interferes.
-const ROUNDS: usize = 3;
+const TRIES_MAX: usize = 3;
 
 /// Changes the cluster's members. Returns the consistency token of a state that includes the change.
 pub(super) async fn change(
-    operations: &Operations,
+    operations: &ApiOperations,
     change: MemberChange,
     actor: Actor,
 ) -> Result<String, ApiError> {
-    let deadline = Instant::now() + ANSWER_WITHIN;
-    for _ in 0..ROUNDS {
-        let looked = operations.query_by(Freshness::Linearizable, deadline, |view| {
+    let deadline = Instant::now() + CALL_TIMEOUT;
+    for _ in 0..TRIES_MAX {
+        let pending_query = operations.query_until(Freshness::Linearizable, deadline, |view| {
             Ok((query::members::desired_members(view)?, query::format(view)?))
         });
-        let answered = looked.await?;
-        let (wishes, format) = answered.value;
-        let members = Members {
-            present: operations.replica().cluster_status().await?.members,
-            wishes,
+        let queried = pending_query.await?;
+        let (desired, format) = queried.value;
+        let members = MembershipView {
+            current: operations.replica().cluster_status().await?.members,
+            desired,
         };
-        if members.has(&change) {
-            return Ok(answered.token.to_string());
+        if members.is_already_requested(&change) {
+            return Ok(queried.token.to_string());
         }
         let command = ChangeMembers {
             change: change.clone(),
-            seen: answered.token.index,
+            seen: queried.token.index,
             actor: Some(actor.clone()),
         };
-        members.check(&change)?;
-        if let Some((node, addresses)) = newcomer(&change) {
+        members.validate_change(&change)?;
+        if let Some((node, addresses)) = node_to_probe(&change) {
             check_addresses(operations, node, addresses, format).await?;
         }
         let proposed = operations
@@ -64,16 +64,16 @@ pub(super) async fn change(
             proposed.response,
             Response::Rejected(Rejection::VersionMoved { .. })
         ) {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         }
     }
     Err(ApiError::NotAccepted {
-        why: "the membership kept changing during the request".to_owned(),
+        reason: "the membership kept changing during the request".to_owned(),
     })
 }
 
 /// Returns the node whose addresses must be checked.
-fn newcomer(change: &MemberChange) -> Option<(NodeId, &NodeAddresses)> {
+fn node_to_probe(change: &MemberChange) -> Option<(NodeId, &NodeAddresses)> {
     match change {
         MemberChange::Add { node, addresses } | MemberChange::Move { node, addresses } => {
             Some((*node, addresses))
@@ -87,109 +87,110 @@ fn newcomer(change: &MemberChange) -> Option<(NodeId, &NodeAddresses)> {
 
 /// Checks that a node responds at all its addresses.
 async fn check_addresses(
-    operations: &Operations,
+    operations: &ApiOperations,
     node: NodeId,
     addresses: &NodeAddresses,
     format: u32,
 ) -> Result<(), ApiError> {
-    let one = BTreeMap::from([(node, addresses.clone())]);
-    let (fits, mut unfit) = tokio::join!(
+    let single_member = BTreeMap::from([(node, addresses.clone())]);
+    let (fits, mut failures) = tokio::join!(
         operations.replica().check_can_join(node, &addresses.peer, format),
-        address_check::wrong_addresses(&one)
+        address_check::find_wrong_addresses(&single_member)
     );
-    unfit.extend(fits.err());
-    if unfit.is_empty() {
+    failures.extend(fits.err());
+    if failures.is_empty() {
         Ok(())
     } else {
-        Err(ApiError::MemberUnfit(unfit))
+        Err(ApiError::MemberIneligible(failures))
     }
 }
 
 /// The current members as the leader sees them, and the membership changes that have been requested.
-struct Members {
-    present: Vec<MemberStatus>,
-    wishes: BTreeMap<NodeId, DesiredMember>,
+struct MembershipView {
+    current: Vec<MemberStatus>,
+    desired: BTreeMap<NodeId, DesiredMember>,
 }
 
-impl Members {
+impl MembershipView {
     fn is_retired(&self, node: NodeId) -> bool {
-        self.wishes.get(&node).is_some_and(DesiredMember::is_retired)
+        self.desired.get(&node).is_some_and(DesiredMember::is_retired)
     }
 
     /// Returns the current member that `successor` is replacing, if there is one.
-    fn replaced_by(&self, successor: NodeId) -> Option<NodeId> {
+    fn member_replaced_by(&self, successor: NodeId) -> Option<NodeId> {
         let replaced = Some(DesiredStatus::Retired {
             successor: Some(successor),
         });
-        let mut present = self.present.iter().map(|member| member.node);
-        present.find(|node| self.wishes.get(node).map(|wish| wish.status) == replaced)
+        let mut current = self.current.iter().map(|member| member.node);
+        current.find(|node| self.desired.get(node).map(|desired_member| desired_member.status) == replaced)
     }
 
     /// Returns all members that stay or join, with their addresses.
-    fn staying(&self) -> BTreeMap<NodeId, NodeAddresses> {
-        let present = self.present.iter();
-        let mut staying: BTreeMap<NodeId, NodeAddresses> = present
+    fn target_members(&self) -> BTreeMap<NodeId, NodeAddresses> {
+        let current = self.current.iter();
+        let mut target: BTreeMap<NodeId, NodeAddresses> = current
             .map(|member| (member.node, member.addresses.clone()))
             .collect();
-        let wished = self.wishes.iter();
-        staying.extend(wished.map(|(node, wish)| (*node, wish.addresses.clone())));
-        staying.retain(|node, _| !self.is_retired(*node));
-        staying
+        let desired_members = self.desired.iter();
+        target
+            .extend(desired_members.map(|(node, desired_member)| (*node, desired_member.addresses.clone())));
+        target.retain(|node, _| !self.is_retired(*node));
+        target
     }
 
     /// Whether this change has already been requested, so that there is nothing to do.
-    fn has(&self, change: &MemberChange) -> bool {
-        let staying = self.staying();
-        let stays = |node: &NodeId, addresses: &NodeAddresses| staying.get(node) == Some(addresses);
-        let left = |node: &NodeId, waits_for| {
-            let standing = self.wishes.get(node).map(|wish| wish.status);
-            standing == Some(DesiredStatus::Retired { successor: waits_for })
+    fn is_already_requested(&self, change: &MemberChange) -> bool {
+        let target = self.target_members();
+        let stays = |node: &NodeId, addresses: &NodeAddresses| target.get(node) == Some(addresses);
+        let has_left = |node: &NodeId, waits_for| {
+            let status = self.desired.get(node).map(|desired_member| desired_member.status);
+            status == Some(DesiredStatus::Retired { successor: waits_for })
         };
         match change {
             MemberChange::Add { node, addresses } | MemberChange::Move { node, addresses } => {
                 stays(node, addresses)
             }
-            MemberChange::Remove { node } => left(node, None),
+            MemberChange::Remove { node } => has_left(node, None),
             MemberChange::Replace {
                 node,
                 successor,
                 addresses,
-            } => stays(successor, addresses) && left(node, Some(*successor)),
+            } => stays(successor, addresses) && has_left(node, Some(*successor)),
         }
     }
 
     /// Checks whether the change is possible.
-    fn check(&self, change: &MemberChange) -> Result<(), ApiError> {
-        let mut staying = self.staying();
-        let known = |node: &NodeId| staying.contains_key(node) || self.is_retired(*node);
+    fn validate_change(&self, change: &MemberChange) -> Result<(), ApiError> {
+        let mut target = self.target_members();
+        let known = |node: &NodeId| target.contains_key(node) || self.is_retired(*node);
         match change {
             MemberChange::Add { node, addresses } => {
-                self.check_joining("member", *node, addresses, &staying)?;
-                staying.insert(*node, addresses.clone());
+                self.check_joining("member", *node, addresses, &target)?;
+                target.insert(*node, addresses.clone());
             }
             MemberChange::Move { node, addresses } => {
-                if !staying.contains_key(node) {
-                    return Err(ApiError::invalid("member.node", self.no_member(*node)));
+                if !target.contains_key(node) {
+                    return Err(ApiError::invalid("member.node", self.not_member_message(*node)));
                 }
-                check_unique_addresses("member", *node, addresses, &staying)?;
+                check_unique_addresses("member", *node, addresses, &target)?;
                 // Skip the majority check. No member leaves, and the member with the new addresses is checked
                 // separately.
                 return Ok(());
             }
             MemberChange::Remove { node } => {
                 if !known(node) {
-                    return Err(ApiError::invalid("node", self.no_member(*node)));
+                    return Err(ApiError::invalid("node", self.not_member_message(*node)));
                 }
-                if let Some(replaced) = self.replaced_by(*node) {
+                if let Some(replaced) = self.member_replaced_by(*node) {
                     // Reject the removal of a node that is replacing another member. The replaced member would still
                     // leave, with no node to take its place.
-                    let why = format!(
+                    let reason = format!(
                         "node {node} is replacing node {replaced}: first replace node {replaced} with another \
                          node, or remove node {replaced}"
                     );
-                    return Err(ApiError::invalid("node", why));
+                    return Err(ApiError::invalid("node", reason));
                 }
-                staying.remove(node);
+                target.remove(node);
             }
             MemberChange::Replace {
                 node,
@@ -197,31 +198,31 @@ impl Members {
                 addresses,
             } => {
                 if !known(node) {
-                    return Err(ApiError::invalid("node", self.no_member(*node)));
+                    return Err(ApiError::invalid("node", self.not_member_message(*node)));
                 }
                 if node == successor {
-                    let why =
+                    let reason =
                         format!("node {node} is the member being replaced: give the new node a different id");
-                    return Err(ApiError::invalid("successor.node", why));
+                    return Err(ApiError::invalid("successor.node", reason));
                 }
                 // Remove the replaced member first, because its successor may reuse its addresses.
-                staying.remove(node);
-                self.check_joining("successor", *successor, addresses, &staying)?;
-                staying.insert(*successor, addresses.clone());
+                target.remove(node);
+                self.check_joining("successor", *successor, addresses, &target)?;
+                target.insert(*successor, addresses.clone());
             }
         }
-        if staying.len() > MEMBERS_MAX {
-            let why = format!(
+        if target.len() > MEMBERS_MAX {
+            let reason = format!(
                 "the cluster would have {} members, but the maximum is {MEMBERS_MAX}",
-                staying.len()
+                target.len()
             );
-            return Err(ApiError::invalid("member", why));
+            return Err(ApiError::invalid("member", reason));
         }
-        if staying.is_empty() {
+        if target.is_empty() {
             return Err(ApiError::invalid("node", "the last member cannot be removed"));
         }
-        let newcomer = newcomer(change).map(|(node, _)| node);
-        self.check_majority(&staying, newcomer)
+        let newcomer = node_to_probe(change).map(|(node, _)| node);
+        self.check_majority(&target, newcomer)
     }
 
     fn check_joining(
@@ -229,28 +230,28 @@ impl Members {
         field: &str,
         node: NodeId,
         addresses: &NodeAddresses,
-        staying: &BTreeMap<NodeId, NodeAddresses>,
+        target: &BTreeMap<NodeId, NodeAddresses>,
     ) -> Result<(), ApiError> {
         if self.is_retired(node) {
-            let why = format!(
+            let reason = format!(
                 "node {node} was removed from this cluster, and its id cannot be reused: start the node \
                  with a new id and an empty data directory"
             );
-            return Err(ApiError::invalid(&format!("{field}.node"), why));
+            return Err(ApiError::invalid(&format!("{field}.node"), reason));
         }
-        if let Some(known) = staying.get(&node).filter(|known| *known != addresses) {
-            let why = format!(
+        if let Some(known) = target.get(&node).filter(|known| *known != addresses) {
+            let reason = format!(
                 "node {node} is already a member, at {},{},{}: use `pushrail cluster update` to change \
                  its addresses",
                 known.peer, known.client, known.http
             );
-            return Err(ApiError::invalid(&format!("{field}.node"), why));
+            return Err(ApiError::invalid(&format!("{field}.node"), reason));
         }
-        check_unique_addresses(field, node, addresses, staying)
+        check_unique_addresses(field, node, addresses, target)
     }
 
-    fn no_member(&self, node: NodeId) -> String {
-        let members = self.staying();
+    fn not_member_message(&self, node: NodeId) -> String {
+        let members = self.target_members();
         let members: Vec<String> = members.keys().map(ToString::to_string).collect();
         format!(
             "node {node} is not a member; the members are {}",
@@ -261,33 +262,33 @@ impl Members {
     /// Checks that a majority of the remaining members is live. A joining node is checked separately.
     fn check_majority(
         &self,
-        staying: &BTreeMap<NodeId, NodeAddresses>,
+        target: &BTreeMap<NodeId, NodeAddresses>,
         newcomer: Option<NodeId>,
     ) -> Result<(), ApiError> {
-        let silent = |member: &&MemberStatus| {
+        let unresponsive = |member: &&MemberStatus| {
             // A new leader has not heard from every member yet. A member without a report counts as unresponsive only
             // once its lease has expired.
-            let silent = member
+            let unresponsive = member
                 .report
                 .as_ref()
                 .map_or(member.lease_expired, |(_, ago)| *ago >= LEASE_DURATION);
-            silent && Some(member.node) != newcomer
+            unresponsive && Some(member.node) != newcomer
         };
-        let silent: Vec<IneligibleMember> = self
-            .present
+        let unresponsive: Vec<IneligibleMember> = self
+            .current
             .iter()
-            .filter(|member| staying.contains_key(&member.node))
-            .filter(silent)
+            .filter(|member| target.contains_key(&member.node))
+            .filter(unresponsive)
             .map(|member| IneligibleMember {
                 node: member.node,
                 address: member.addresses.peer.clone(),
                 reason: "is not responding".to_owned(),
             })
             .collect();
-        if staying.len() - silent.len() > staying.len() / 2 {
+        if target.len() - unresponsive.len() > target.len() / 2 {
             Ok(())
         } else {
-            Err(ApiError::QuorumAtRisk(silent))
+            Err(ApiError::QuorumAtRisk(unresponsive))
         }
     }
 }
@@ -297,7 +298,7 @@ fn check_unique_addresses(
     field: &str,
     node: NodeId,
     addresses: &NodeAddresses,
-    staying: &BTreeMap<NodeId, NodeAddresses>,
+    target: &BTreeMap<NodeId, NodeAddresses>,
 ) -> Result<(), ApiError> {
     let mut errors = Vec::new();
     for (name, address) in [
@@ -305,14 +306,14 @@ fn check_unique_addresses(
         ("client", &addresses.client),
         ("http", &addresses.http),
     ] {
-        let others = staying.iter().filter(|(other, _)| **other != node);
+        let others = target.iter().filter(|(other, _)| **other != node);
         let taken: BTreeSet<NodeId> = others
             .filter(|(_, known)| [&known.peer, &known.client, &known.http].contains(&address))
             .map(|(other, _)| *other)
             .collect();
         if let Some(other) = taken.first() {
-            let why = format!("{address} is already used by node {other}");
-            errors.push(FieldError::new(&format!("{field}.{name}"), why));
+            let reason = format!("{address} is already used by node {other}");
+            errors.push(FieldError::new(&format!("{field}.{name}"), reason));
         }
     }
     if errors.is_empty() {

@@ -18,17 +18,18 @@ use crate::operations::status;
 
 service!(
     /// Drains and resumes this node.
-    Nodes
+    NodesService
 );
 
 #[tonic::async_trait]
-impl nodes_server::Nodes for Nodes {
+impl nodes_server::Nodes for NodesService {
     async fn drain(&self, request: Request<DrainNodeRequest>) -> RpcResult<DrainNodeResponse> {
         write_response(self.drain_node(request.get_ref().node).await)
     }
 
     async fn resume(&self, request: Request<ResumeNodeRequest>) -> RpcResult<ResumeNodeResponse> {
-        self.check_node(request.get_ref().node).map_err(status::write)?;
+        self.check_node(request.get_ref().node)
+            .map_err(status::from_write_error)?;
         let replica = self.operations.replica();
         if replica.is_drained() {
             info!("node resumed");
@@ -39,16 +40,16 @@ impl nodes_server::Nodes for Nodes {
     }
 }
 
-impl Nodes {
+impl NodesService {
     /// Rejects a request that names another node. A load balancer may have routed such a request to this node.
     fn check_node(&self, node: u64) -> Result<(), ApiError> {
-        let this = self.operations.replica().node();
-        if node == 0 || node == this.0 {
+        let this_node = self.operations.replica().node();
+        if node == 0 || node == this_node.0 {
             return Ok(());
         }
         Err(ApiError::invalid(
             "node",
-            format!("the request reached the wrong node: this is node {this}, not node {node}"),
+            format!("the request reached the wrong node: this is node {this_node}, not node {node}"),
         ))
     }
 
@@ -61,18 +62,18 @@ impl Nodes {
         if !replica.is_drained() {
             let members = replica.cluster_status().await?.members;
             let others = members.iter().filter(|member| member.node != replica.node());
-            let unfit: Vec<Option<IneligibleMember>> = others.map(unfit).collect();
-            if unfit.iter().all(Option::is_some) {
-                return Err(ApiError::LastInService(unfit.into_iter().flatten().collect()));
+            let blockers: Vec<Option<IneligibleMember>> = others.map(takeover_blocker).collect();
+            if blockers.iter().all(Option::is_some) {
+                return Err(ApiError::LastInService(blockers.into_iter().flatten().collect()));
             }
             info!("draining this node: handing over its shards and leadership");
             replica.drain();
         }
-        self.progress().await
+        self.drain_progress().await
     }
 
     /// Reports the shards and the leadership that this node has yet to hand over, according to its own state.
-    async fn progress(&self) -> Result<DrainNodeResponse, ApiError> {
+    async fn drain_progress(&self) -> Result<DrainNodeResponse, ApiError> {
         let replica = self.operations.replica();
         let node = replica.node();
         let owned = replica.read(Freshness::Local, move |view| {
@@ -85,19 +86,22 @@ impl Nodes {
             )
         });
         let owned = owned.await?.value?;
-        let asked = owned.iter().filter(|ownership| ownership.moving_to.is_some());
-        let asked = asked.count();
+        let moving = owned.iter().filter(|ownership| ownership.moving_to.is_some());
+        let moving = moving.count();
         let leader = replica.status().role == RaftRole::Leader;
         let mut waits = Vec::new();
         if leader {
             waits.push("another node to catch up and take over as leader".to_owned());
         }
-        if owned.len() > asked {
-            let left = owned.len() - asked;
-            waits.push(format!("the leader to move {} to other nodes", shards(left)));
+        if owned.len() > moving {
+            let remaining = owned.len() - moving;
+            waits.push(format!(
+                "the leader to move {} to other nodes",
+                format_shard_count(remaining)
+            ));
         }
-        if asked > 0 {
-            waits.push(format!("attempts to finish in {}", shards(asked)));
+        if moving > 0 {
+            waits.push(format!("attempts to finish in {}", format_shard_count(moving)));
         }
         Ok(DrainNodeResponse {
             node: node.0,
@@ -109,14 +113,14 @@ impl Nodes {
     }
 }
 
-fn shards(count: usize) -> String {
+fn format_shard_count(count: usize) -> String {
     let s = if count == 1 { "" } else { "s" };
     format!("{count} shard{s}")
 }
 
 /// Returns why a member cannot take over this node's work, or `None` if it can.
-fn unfit(member: &MemberStatus) -> Option<IneligibleMember> {
-    let why = match &member.report {
+fn takeover_blocker(member: &MemberStatus) -> Option<IneligibleMember> {
+    let reason = match &member.report {
         Some((report, ago)) if *ago < LEASE_DURATION => {
             if report.drained {
                 "is drained: resume it"
@@ -133,6 +137,6 @@ fn unfit(member: &MemberStatus) -> Option<IneligibleMember> {
     Some(IneligibleMember {
         node: member.node,
         address: member.addresses.peer.clone(),
-        reason: why.to_owned(),
+        reason: reason.to_owned(),
     })
 }

@@ -11,22 +11,22 @@ use tonic::{Request, Response};
 use crate::convert;
 use crate::grpc::rpc::{RpcResult, WriteCall};
 use crate::grpc::service;
-use crate::operations::settings::portal::message;
+use crate::operations::settings::portal::to_proto;
 use crate::operations::{parse, status};
 
 service!(
     /// Manages the portal's settings.
-    Portal
+    PortalService
 );
 
 #[tonic::async_trait]
-impl portal_server::Portal for Portal {
+impl portal_server::Portal for PortalService {
     async fn get_settings(
         &self,
         request: Request<GetPortalSettingsRequest>,
     ) -> RpcResult<GetPortalSettingsResponse> {
         let request = request.into_inner();
-        let freshness = parse::freshness(request.consistency.as_ref()).map_err(status::read)?;
+        let freshness = parse::freshness(request.consistency.as_ref()).map_err(status::from_read_error)?;
         let include_image = request.include_image;
         let read = self.operations.query(freshness, move |view| {
             let image = if include_image {
@@ -36,13 +36,13 @@ impl portal_server::Portal for Portal {
             };
             Ok((portal::settings(view)?, image))
         });
-        let answered = read.await.map_err(status::read)?;
-        let (settings, image) = answered.value;
+        let queried = read.await.map_err(status::from_read_error)?;
+        let (settings, image) = queried.value;
         Ok(Response::new(GetPortalSettingsResponse {
-            settings: Some(message(settings)),
+            settings: Some(to_proto(settings)),
             image: image.unwrap_or_default(),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         }))
     }
 
@@ -54,7 +54,7 @@ impl portal_server::Portal for Portal {
         call.run(|operations, request, actor, deadline| async move {
             let (settings, token) = operations.update_portal(request, actor, deadline).await?;
             Ok(UpdatePortalSettingsResponse {
-                settings: Some(message(settings)),
+                settings: Some(to_proto(settings)),
                 token: token.to_string(),
             })
         })

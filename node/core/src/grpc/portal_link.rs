@@ -6,14 +6,14 @@ use pushrail_model::time::Span;
 use url::Url;
 
 use crate::auth::grant::LinkOptions;
-use crate::auth::sessions::Portal;
-use crate::auth::{Caller, Guard, grant};
+use crate::auth::sessions::PortalLinkSpec;
+use crate::auth::{AuthGuard, Caller, grant};
 use crate::convert;
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
 use crate::operations::parse;
 use crate::operations::settings::portal;
-use crate::operations::settings::validator::too_long;
+use crate::operations::settings::validator::too_long_message;
 
 const TTL_DEFAULT: Span = Span::from_secs(3600);
 /// The maximum lifetime of a portal session. It is limited because an individual session cannot be revoked.
@@ -27,8 +27,8 @@ const RETURN_URL_BYTES_MAX: usize = 500;
 
 /// Creates a link that is signed with the caller's key.
 pub(super) async fn create(
-    operations: &Operations,
-    guard: &Guard,
+    operations: &ApiOperations,
+    guard: &AuthGuard,
     caller: Option<&Caller>,
     request: CreatePortalLinkRequest,
 ) -> Result<CreatePortalLinkResponse, ApiError> {
@@ -45,28 +45,30 @@ pub(super) async fn create(
     let origins: Option<Vec<String>> = request
         .embed_origins
         .iter()
-        .map(|text| grant::origin(text))
+        .map(|text| grant::parse_origin(text))
         .collect();
     let origins = origins
         .filter(|origins| origins.len() <= ORIGINS_MAX)
         .ok_or_else(|| {
-            let why = format!(
+            let reason = format!(
                 "must list at most {ORIGINS_MAX} origins, each without a path, such as https://app.example.com"
             );
-            ApiError::invalid("embed_origins", why)
+            ApiError::invalid("embed_origins", reason)
         })?;
     let base = match request.base_url.as_str() {
         "" => Some(String::new()),
-        given => grant::origin(given),
+        input => grant::parse_origin(input),
     };
-    let why = "must be a URL without a path, such as https://events.example.com";
-    let base = base.ok_or_else(|| ApiError::invalid("base_url", why))?;
-    portal::theme(request.theme).map_err(|why| ApiError::invalid("theme", why))?;
+    let reason = "must be a URL without a path, such as https://events.example.com";
+    let base = base.ok_or_else(|| ApiError::invalid("base_url", reason))?;
+    portal::parse_theme(request.theme).map_err(|reason| ApiError::invalid("theme", reason))?;
     let options = LinkOptions {
         theme: request.theme,
-        start_page: start_page(&request.start_page).map_err(|why| ApiError::invalid("start_page", why))?,
+        start_page: validate_start_page(&request.start_page)
+            .map_err(|reason| ApiError::invalid("start_page", reason))?,
         hide_navigation: request.hide_navigation,
-        return_url: return_url(&request.return_url).map_err(|why| ApiError::invalid("return_url", why))?,
+        return_url: validate_return_url(&request.return_url)
+            .map_err(|reason| ApiError::invalid("return_url", reason))?,
         is_from_product: caller.is_none_or(|caller| caller.tenant.is_none()),
     };
     let start_page = match options.start_page.as_str() {
@@ -81,9 +83,9 @@ pub(super) async fn create(
             id: tenant.to_string(),
         });
     };
-    let (token, expires) = guard.link(
+    let (token, expires) = guard.create_portal_link(
         caller,
-        Portal {
+        PortalLinkSpec {
             tenant,
             tenant_created,
             writes,
@@ -100,9 +102,9 @@ pub(super) async fn create(
 }
 
 /// Checks that a start page stays below the tenant's pages, and returns it without a leading slash.
-fn start_page(text: &str) -> Result<String, String> {
+fn validate_start_page(text: &str) -> Result<String, String> {
     if text.len() > START_PAGE_BYTES_MAX {
-        return Err(too_long(text, START_PAGE_BYTES_MAX));
+        return Err(too_long_message(text, START_PAGE_BYTES_MAX));
     }
     let page = text.strip_prefix('/').unwrap_or(text);
     let (path, query) = page.split_once('?').unwrap_or((page, ""));
@@ -130,22 +132,22 @@ fn start_page(text: &str) -> Result<String, String> {
 }
 
 /// Checks that a return URL leads to a web page, and normalizes it.
-fn return_url(text: &str) -> Result<String, String> {
+fn validate_return_url(text: &str) -> Result<String, String> {
     if text.is_empty() {
         return Ok(String::new());
     }
     if text.len() > RETURN_URL_BYTES_MAX {
-        return Err(too_long(text, RETURN_URL_BYTES_MAX));
+        return Err(too_long_message(text, RETURN_URL_BYTES_MAX));
     }
     let url = Url::parse(text).ok().filter(|url| {
         matches!(url.scheme(), "http" | "https") && url.username().is_empty() && url.password().is_none()
     });
-    let why = "must be an http or https URL without a user name, such as https://app.example.com/webhooks";
+    let reason = "must be an http or https URL without a user name, such as https://app.example.com/webhooks";
     // Escape backslashes here, because they would take two bytes each in the token's JSON.
-    let url = url.ok_or(why)?.as_str().replace('\\', "%5C");
+    let url = url.ok_or(reason)?.as_str().replace('\\', "%5C");
     match url.len() <= RETURN_URL_BYTES_MAX {
         true => Ok(url),
-        false => Err(too_long(&url, RETURN_URL_BYTES_MAX)),
+        false => Err(too_long_message(&url, RETURN_URL_BYTES_MAX)),
     }
 }
 
@@ -156,13 +158,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fuzz_no_start_page_leaves_the_pages_of_its_tenant() {
+    fn fuzz_start_page_stays_within_tenant() {
         let base = Url::parse("https://a.example/console/t/acme/").unwrap();
         let fuzzer = Fuzzer::new(["destinations/hook/edit", "/events?q=order%3D17"]);
 
         let fuzzer = fuzzer.tokens(["..", "/", "%2e", "\\", "#", "?"]).cases(500);
         fuzzer.run_text(|text| {
-            if let Ok(page) = start_page(text) {
+            if let Ok(page) = validate_start_page(text) {
                 let url = Url::parse(&format!("{base}{page}")).unwrap();
                 assert!(url.as_str().starts_with(base.as_str()), "{url}");
             }

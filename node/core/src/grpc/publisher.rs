@@ -13,29 +13,29 @@ use pushrail_model::limits;
 use pushrail_model::trace::TraceContext;
 use tonic::{Request, Response};
 
-use crate::grpc::deadline::deadline;
+use crate::grpc::deadline::deadline_within;
 use crate::grpc::rpc::RpcResult;
 use crate::grpc::service;
 use crate::metrics::{PUBLISH_ACK_DURATION_SECONDS, PUBLISH_ACKNOWLEDGED_TOTAL, PUBLISH_REJECTED_TOTAL};
 use crate::operations::error::{ApiError, FieldError};
-use crate::operations::publish::{ANSWER_WITHIN, Accepted};
+use crate::operations::publish::{AcceptedEvent, PUBLISH_TIMEOUT};
 use crate::operations::status;
 use crate::traces;
 use crate::traces::spans::PublishSpan;
 
 service!(
     /// Accepts events.
-    Publisher
+    PublisherService
 );
 
 #[tonic::async_trait]
-impl publisher_server::Publisher for Publisher {
+impl publisher_server::Publisher for PublisherService {
     async fn publish(&self, request: Request<PublishRequest>) -> RpcResult<PublishResponse> {
-        let until = deadline(&request, ANSWER_WITHIN);
-        let parent = traces::context::of_headers(request.metadata().as_ref());
+        let until = deadline_within(&request, PUBLISH_TIMEOUT);
+        let parent = traces::context::from_headers(request.metadata().as_ref());
         let event = request.into_inner().event;
-        let event = event.ok_or_else(|| status::write(ApiError::invalid("event", "required")))?;
-        let failed = status::keyed_write(&event.idempotency_key);
+        let event = event.ok_or_else(|| status::from_write_error(ApiError::invalid("event", "required")))?;
+        let failed = status::write_error_mapper(&event.idempotency_key);
         let mut results = self.publish_events(vec![event], parent, until).await;
         let result = results.pop().unwrap_or(Err(ApiError::RoutingUnsettled));
         match result {
@@ -47,13 +47,13 @@ impl publisher_server::Publisher for Publisher {
     }
 
     async fn publish_batch(&self, request: Request<PublishBatchRequest>) -> RpcResult<PublishBatchResponse> {
-        let until = deadline(&request, ANSWER_WITHIN);
-        let parent = traces::context::of_headers(request.metadata().as_ref());
+        let until = deadline_within(&request, PUBLISH_TIMEOUT);
+        let parent = traces::context::from_headers(request.metadata().as_ref());
         let events = request.into_inner().events;
-        check_batch(&events).map_err(status::write)?;
+        check_batch(&events).map_err(status::from_write_error)?;
         let failed: Vec<_> = events
             .iter()
-            .map(|event| status::keyed_write(&event.idempotency_key))
+            .map(|event| status::write_error_mapper(&event.idempotency_key))
             .collect();
         let results = self.publish_events(events, parent, until).await;
         let results = results
@@ -75,7 +75,7 @@ impl publisher_server::Publisher for Publisher {
     }
 }
 
-impl Publisher {
+impl PublisherService {
     /// Publishes events, updates the metrics, and records a span. `parent` is the publisher's trace context.
     async fn publish_events(
         &self,
@@ -83,16 +83,16 @@ impl Publisher {
         parent: Option<Arc<TraceContext>>,
         until: tokio::time::Instant,
     ) -> Vec<Result<Receipt, ApiError>> {
-        let begun = Instant::now();
+        let started_at = Instant::now();
         let warnings: Vec<_> = events.iter().map(content::warnings).collect();
         let tenants = events.iter().map(|event| event.tenant.as_str());
-        let span = traces::tracer().map(|tracer| tracer.publish(parent.clone(), tenants));
+        let span = traces::tracer().map(|tracer| tracer.start_publish_span(parent.clone(), tenants));
         let trace = parent.or_else(|| span.as_ref().map(PublishSpan::context));
         let results = self.operations.publish(events, trace, until).await;
         if let Some(span) = span {
             span.end(results.iter().map(|result| match result {
                 Ok(accepted) => Ok((accepted.event, accepted.duplicate)),
-                Err(error) => Err(status::reason(error).name),
+                Err(error) => Err(status::error_reason(error).name),
             }));
         }
         for result in &results {
@@ -104,17 +104,17 @@ impl Publisher {
                         "accepted"
                     };
                     metrics::counter!(PUBLISH_ACKNOWLEDGED_TOTAL, "outcome" => outcome).increment(1);
-                    metrics::histogram!(PUBLISH_ACK_DURATION_SECONDS).record(begun.elapsed());
+                    metrics::histogram!(PUBLISH_ACK_DURATION_SECONDS).record(started_at.elapsed());
                 }
                 Err(error) => {
-                    let reason = status::reason(error).name;
+                    let reason = status::error_reason(error).name;
                     metrics::counter!(PUBLISH_REJECTED_TOTAL, "reason" => reason).increment(1);
                 }
             }
         }
         let results = results.into_iter().zip(warnings);
         results
-            .map(|(result, warnings)| result.map(|accepted| receipt(accepted, warnings)))
+            .map(|(result, warnings)| result.map(|accepted| build_receipt(accepted, warnings)))
             .collect()
     }
 }
@@ -139,7 +139,7 @@ fn check_batch(events: &[NewEvent]) -> Result<(), ApiError> {
     Ok(())
 }
 
-fn receipt(accepted: Accepted, warnings: Vec<String>) -> Receipt {
+fn build_receipt(accepted: AcceptedEvent, warnings: Vec<String>) -> Receipt {
     Receipt {
         event: accepted.event.to_string(),
         duplicate: accepted.duplicate,
@@ -154,9 +154,9 @@ fn prefix_fields(path: &str, error: ApiError) -> ApiError {
     let ApiError::Invalid(errors) = error else {
         return error;
     };
-    let errors = errors.into_iter().map(|one| FieldError {
-        field: format!("{path}.{}", one.field),
-        why: one.why,
+    let errors = errors.into_iter().map(|field_error| FieldError {
+        field: format!("{path}.{}", field_error.field),
+        reason: field_error.reason,
     });
     ApiError::Invalid(errors.collect())
 }
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_has_bounds_as_a_whole() {
+    fn batch_limits_count_and_total_size() {
         assert_eq!(check_batch(&[event(1)]), Ok(()));
         assert!(check_batch(&[]).is_err());
         assert!(check_batch(&vec![event(1); 501]).is_err());
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_field_is_named_by_its_place_in_the_batch() {
+    fn field_error_includes_batch_index() {
         let error = prefix_fields("events[3]", ApiError::invalid("payload", "too large"));
 
         assert_eq!(error, ApiError::invalid("events[3].payload", "too large"));

@@ -16,7 +16,7 @@ use pushrail_model::event::Event;
 use pushrail_model::ids::DestinationNo;
 
 use crate::convert;
-use crate::transform::{Request, WEBHOOK};
+use crate::transform::{TransformedRequest, WEBHOOK};
 
 /// The maximum total size of the requests in one response, which must stay below the message size limit of gRPC.
 const SHOWN_BYTES_MAX: usize = 384 * 1024;
@@ -24,23 +24,23 @@ const SHOWN_BYTES_MAX: usize = 384 * 1024;
 const READ_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// Reconstructs the requests of the attempts that one API response lists. All attempts must belong to one tenant.
-pub(super) struct RequestHeads<'v> {
+pub(super) struct RequestReconstructor<'v> {
     view: &'v dyn StoreReader,
-    targets: HashMap<(DestinationNo, u64), Option<Target>>,
+    targets: HashMap<(DestinationNo, u64), Option<RequestTarget>>,
     /// The transform result that was read last. Consecutive attempts of a delivery usually share it.
-    last: Option<(DeliveryKey, AttemptMark, Result<Request, Gap>)>,
+    last: Option<(DeliveryKey, AttemptMark, Result<TransformedRequest, Gap>)>,
     shown_bytes: usize,
     read_bytes: usize,
 }
 
 /// Where one version of a destination sends its requests.
-enum Target {
+enum RequestTarget {
     Webhook(Box<RequestTemplate>),
     /// The `url` setting of another destination type.
     Url(String),
 }
 
-impl<'v> RequestHeads<'v> {
+impl<'v> RequestReconstructor<'v> {
     pub(super) fn new(view: &'v dyn StoreReader) -> Self {
         Self {
             view,
@@ -53,19 +53,22 @@ impl<'v> RequestHeads<'v> {
 
     /// Returns the request of each of a delivery's attempts, with headers. If the size limit is reached, the newest
     /// attempts have priority.
-    pub(super) fn of_delivery(
+    pub(super) fn for_delivery(
         &mut self,
         records: &[AttemptRecord],
         event: &Event,
     ) -> Result<Vec<Option<RequestHead>>, StoreError> {
-        let heads = records.iter().rev().map(|one| self.of(&one.attempt, Some(event)));
+        let heads = records
+            .iter()
+            .rev()
+            .map(|record| self.for_attempt(&record.attempt, Some(event)));
         let mut heads = heads.collect::<Result<Vec<_>, _>>()?;
         heads.reverse();
         Ok(heads)
     }
 
     /// Returns an attempt's request, if it was recorded. The headers are included only if `event` is given.
-    pub(super) fn of(
+    pub(super) fn for_attempt(
         &mut self,
         attempt: &Attempt,
         event: Option<&Event>,
@@ -95,12 +98,15 @@ impl<'v> RequestHeads<'v> {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(vacant) => {
                 let found = delivery::settings_at_version(self.view, &key, sent.destination_version)?;
-                vacant.insert(found.and_then(|(kind, settings)| Target::of(&kind, &settings)))
+                vacant
+                    .insert(found.and_then(|(kind, settings)| RequestTarget::from_settings(&kind, &settings)))
             }
         };
         let head = target.as_ref().map(|target| match target {
-            Target::Webhook(outline) => webhook(outline, sent, last.map(|last| &last.2), event),
-            Target::Url(url) => RequestHead {
+            RequestTarget::Webhook(outline) => {
+                build_webhook_request(outline, sent, last.map(|last| &last.2), event)
+            }
+            RequestTarget::Url(url) => RequestHead {
                 url: url.clone(),
                 ..RequestHead::default()
             },
@@ -113,24 +119,25 @@ impl<'v> RequestHeads<'v> {
         &mut self,
         key: &DeliveryKey,
         by: &AttemptMark,
-    ) -> Result<Result<Request, Gap>, StoreError> {
+    ) -> Result<Result<TransformedRequest, Gap>, StoreError> {
         if self.read_bytes >= READ_BYTES_MAX {
             return Ok(Err(Gap::TooLarge));
         }
-        let Some(kept) = delivery::transform_result(self.view, key, by)? else {
+        let Some(stored) = delivery::transform_result(self.view, key, by)? else {
             return Ok(Err(Gap::Erased));
         };
-        self.read_bytes += kept.body.bytes.len() + kept.request.bytes.len();
-        if kept.request.is_sealed() {
+        self.read_bytes += stored.body.bytes.len() + stored.request.bytes.len();
+        if stored.request.is_sealed() {
             return Ok(Err(Gap::Sealed));
         }
-        let request = convert::payload(&kept.request).and_then(|json| serde_json::from_slice(&json).ok());
+        let request =
+            convert::payload_bytes(&stored.request).and_then(|json| serde_json::from_slice(&json).ok());
         Ok(request.ok_or(Gap::Erased))
     }
 }
 
-impl Target {
-    fn of(kind: &str, settings: &[u8]) -> Option<Self> {
+impl RequestTarget {
+    fn from_settings(kind: &str, settings: &[u8]) -> Option<Self> {
         if kind == WEBHOOK {
             return RequestTemplate::from_settings(settings).map(|outline| Self::Webhook(Box::new(outline)));
         }
@@ -140,10 +147,10 @@ impl Target {
 }
 
 /// Builds a webhook's request. `transformed` is the result of its transform, or why that result cannot be read.
-fn webhook(
+fn build_webhook_request(
     outline: &RequestTemplate,
     sent: RequestProvenance,
-    transformed: Option<&Result<Request, Gap>>,
+    transformed: Option<&Result<TransformedRequest, Gap>>,
     event: Option<&Event>,
 ) -> RequestHead {
     let overrides = transformed.and_then(|result| result.as_ref().ok()?.overrides(WEBHOOK).ok()?);

@@ -16,30 +16,30 @@ use tokio::time::Instant;
 use tonic::Request;
 
 use crate::convert;
-use crate::grpc::page::{PageRequest, fit_page};
+use crate::grpc::page::{PageRequest, truncate_page};
 use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
 use crate::grpc::service;
-use crate::operations::error::{ApiError, ObjectType, applied_but};
-use crate::operations::patterns::PatternCheck;
-use crate::operations::settings::Removal;
+use crate::operations::error::{ApiError, ObjectType, read_back_error};
+use crate::operations::patterns::PatternChecker;
+use crate::operations::settings::DeleteRequest;
 use crate::operations::settings::destinations::DestinationWithCredential;
-use crate::operations::{Operations, parse};
+use crate::operations::{ApiOperations, parse};
 
 service!(
     /// Manages routes.
-    Routes
+    RoutesService
 );
 
 #[tonic::async_trait]
-impl routes_server::Routes for Routes {
+impl routes_server::Routes for RoutesService {
     async fn create(&self, request: Request<CreateRouteRequest>) -> RpcResult<CreateRouteResponse> {
         let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
         let call = call.scoped(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
             let tenant = request.tenant.clone();
-            let (made, token) = operations.create_route(request, actor, deadline).await?;
+            let (created, token) = operations.create_route(request, actor, deadline).await?;
             Ok(CreateRouteResponse {
-                route: Some(checked(operations, &tenant, &made).await),
+                route: Some(to_proto_with_warnings(operations, &tenant, &created).await),
                 token: token.to_string(),
             })
         })
@@ -51,7 +51,7 @@ impl routes_server::Routes for Routes {
     }
 
     async fn get(&self, request: Request<GetRouteRequest>) -> RpcResult<GetRouteResponse> {
-        read_response(self.find(request.into_inner()).await)
+        read_response(self.find_route(request.into_inner()).await)
     }
 
     async fn list(&self, request: Request<ListRoutesRequest>) -> RpcResult<ListRoutesResponse> {
@@ -64,7 +64,7 @@ impl routes_server::Routes for Routes {
             let tenant = request.tenant.clone();
             let (current, token) = operations.update_route(request, actor, deadline).await?;
             Ok(UpdateRouteResponse {
-                route: Some(checked(operations, &tenant, &current).await),
+                route: Some(to_proto_with_warnings(operations, &tenant, &current).await),
                 token: token.to_string(),
             })
         })
@@ -74,7 +74,7 @@ impl routes_server::Routes for Routes {
     async fn delete(&self, request: Request<DeleteRouteRequest>) -> RpcResult<DeleteRouteResponse> {
         let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
-            let removal = Removal {
+            let removal = DeleteRequest {
                 tenant: request.tenant,
                 object: request.route,
                 version: request.version,
@@ -90,25 +90,25 @@ impl routes_server::Routes for Routes {
     }
 }
 
-impl Routes {
-    async fn find(&self, request: GetRouteRequest) -> Result<GetRouteResponse, ApiError> {
+impl RoutesService {
+    async fn find_route(&self, request: GetRouteRequest) -> Result<GetRouteResponse, ApiError> {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
         let id: RouteId = parse::id("route", &request.route)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let answered = self
+        let queried = self
             .operations
             .query_tenant(freshness, &tenant, move |view, tenant| {
                 config::route(view, tenant, &id)
             })
             .await?;
-        let route = answered.value.ok_or(ApiError::NotFound {
+        let route = queried.value.ok_or(ApiError::NotFound {
             object_type: ObjectType::Route,
             id: request.route,
         })?;
         Ok(GetRouteResponse {
-            route: Some(checked(&self.operations, &request.tenant, &route).await),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            route: Some(to_proto_with_warnings(&self.operations, &request.tenant, &route).await),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 
@@ -120,14 +120,14 @@ impl Routes {
             scope.push(&request.destination);
             parse::id::<DestinationId>("destination", &request.destination)?;
         }
-        let page_request = PageRequest::read(request.page_size, &request.page_token, &scope)?;
-        let answered = self
+        let page_request = PageRequest::parse(request.page_size, &request.page_token, &scope)?;
+        let queried = self
             .operations
             .query_tenant(freshness, &tenant, config::routes)
             .await?;
         // A tenant has few routes, so all of them are read and then paginated in memory.
-        let after = page_request.after_text()?.unwrap_or_default();
-        let rest: Vec<route::Route> = answered
+        let after = page_request.cursor_as_str()?.unwrap_or_default();
+        let rest: Vec<route::Route> = queried
             .value
             .into_iter()
             .filter(|route| route.id.as_str() > after)
@@ -138,27 +138,27 @@ impl Routes {
         // Count each pattern three times: once for the route, and twice for a warning, which quotes the pattern and a
         // similar event type.
         let size = |route: &route::Route| 2048 + route.filter.len() + 3 * route.patterns.to_string().len();
-        let (routes, more) = fit_page(rest, page_request.rows, size);
-        let mut check = self.operations.pattern_check(&tenant).await;
+        let (routes, more) = truncate_page(rest, page_request.rows, size);
+        let mut check = self.operations.pattern_checker(&tenant).await;
         let last = routes
             .last()
             .filter(|_| more)
             .map(|route| route.id.as_str().as_bytes());
         Ok(ListRoutesResponse {
-            next_page_token: page_request.next(last),
+            next_page_token: page_request.next_token(last),
             routes: routes
                 .iter()
-                .map(|route| message(&request.tenant, route, &mut check))
+                .map(|route| route_to_proto(&request.tenant, route, &mut check))
                 .collect(),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 }
 
 /// Reads the route that was created with a destination. Returns `None` if it no longer leads to that destination.
-pub(super) async fn subscription(
-    operations: &Operations,
+pub(super) async fn read_initial_route(
+    operations: &ApiOperations,
     tenant: &str,
     id: RouteId,
     created: &DestinationWithCredential,
@@ -166,26 +166,26 @@ pub(super) async fn subscription(
 ) -> Result<Option<Route>, ApiError> {
     let tenant_id: TenantId = parse::id("tenant", tenant)?;
     let query = move |view: &dyn StoreReader, tenant: &Tenant| config::route(view, tenant, &id);
-    let read = operations.query_tenant_by(Freshness::AtLeast(created.token), deadline, &tenant_id, query);
-    let route = read.await.map_err(applied_but)?.value;
+    let read = operations.query_tenant_until(Freshness::AtLeast(created.token), deadline, &tenant_id, query);
+    let route = read.await.map_err(read_back_error)?.value;
     Ok(
         match route.filter(|route| route.destination == created.destination.number) {
-            Some(route) => Some(checked(operations, tenant, &route).await),
+            Some(route) => Some(to_proto_with_warnings(operations, tenant, &route).await),
             None => None,
         },
     )
 }
 
 /// Converts a route to the API's message type, and adds any warnings about its patterns.
-async fn checked(operations: &Operations, tenant: &str, route: &route::Route) -> Route {
+async fn to_proto_with_warnings(operations: &ApiOperations, tenant: &str, route: &route::Route) -> Route {
     let mut check = match tenant.parse() {
-        Ok(tenant) => operations.pattern_check(&tenant).await,
-        Err(_) => PatternCheck::new([]),
+        Ok(tenant) => operations.pattern_checker(&tenant).await,
+        Err(_) => PatternChecker::new([]),
     };
-    message(tenant, route, &mut check)
+    route_to_proto(tenant, route, &mut check)
 }
 
-fn message(tenant: &str, route: &route::Route, check: &mut PatternCheck) -> Route {
+fn route_to_proto(tenant: &str, route: &route::Route, check: &mut PatternChecker) -> Route {
     Route {
         tenant: tenant.to_owned(),
         route: route.id.to_string(),

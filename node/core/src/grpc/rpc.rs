@@ -8,26 +8,26 @@ use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use crate::grpc::caller;
-use crate::grpc::deadline::{call_deadline, deadline};
+use crate::grpc::deadline::{call_deadline, deadline_within};
 use crate::operations::error::ApiError;
-use crate::operations::{Operations, status};
+use crate::operations::{ApiOperations, status};
 
 /// The result of a gRPC method.
 pub(super) type RpcResult<T> = Result<Response<T>, Status>;
 
 /// Converts the result of a call that changes nothing.
 pub(super) fn read_response<T>(result: Result<T, ApiError>) -> RpcResult<T> {
-    result.map(Response::new).map_err(status::read)
+    result.map(Response::new).map_err(status::from_read_error)
 }
 
 /// Converts the result of a write that is safe to repeat. A write that records its actor uses [`WriteCall`].
 pub(super) fn write_response<T>(result: Result<T, ApiError>) -> RpcResult<T> {
-    result.map(Response::new).map_err(status::write)
+    result.map(Response::new).map_err(status::from_write_error)
 }
 
 /// A write request with its actor and deadline.
 pub(super) struct WriteCall<'a, T> {
-    operations: &'a Operations,
+    operations: &'a ApiOperations,
     request: Request<T>,
     actor: Actor,
     deadline: Instant,
@@ -36,11 +36,11 @@ pub(super) struct WriteCall<'a, T> {
 
 impl<'a, T> WriteCall<'a, T> {
     /// Prepares a write that is safe to repeat. Fails if the actor's name is invalid.
-    pub(super) fn new(operations: &'a Operations, request: Request<T>) -> Result<Self, Status> {
+    pub(super) fn new(operations: &'a ApiOperations, request: Request<T>) -> Result<Self, Status> {
         Ok(Self {
             deadline: call_deadline(&request),
-            actor: caller::actor(operations, &request).map_err(status::write)?,
-            to_status: status::write,
+            actor: caller::request_actor(operations, &request).map_err(status::from_write_error)?,
+            to_status: status::from_write_error,
             operations,
             request,
         })
@@ -48,26 +48,27 @@ impl<'a, T> WriteCall<'a, T> {
 
     /// Marks the write as safe to repeat only if its request id is not empty.
     pub(super) fn keyed(mut self, request_id: fn(&T) -> &str) -> Self {
-        self.to_status = status::keyed_write(request_id(self.request.get_ref()));
+        self.to_status = status::write_error_mapper(request_id(self.request.get_ref()));
         self
     }
 
-    /// Makes the request id specific to the caller's tenant, as [`caller::scoped`] describes.
+    /// Makes the request id specific to the caller's tenant, as [`caller::into_scoped_message`] describes.
     pub(super) fn scoped(mut self, request_id: fn(&mut T) -> &mut String) -> Result<Self, Status> {
-        self.request = caller::scoped(self.operations, self.request, request_id).map_err(self.to_status)?;
+        self.request =
+            caller::into_scoped_message(self.operations, self.request, request_id).map_err(self.to_status)?;
         Ok(self)
     }
 
     /// Replaces the default timeout. The caller's timeout still applies if it is shorter.
     pub(super) fn with_timeout(mut self, timeout: Duration) -> Self {
-        self.deadline = deadline(&self.request, timeout);
+        self.deadline = deadline_within(&self.request, timeout);
         self
     }
 
     /// Runs the write and converts its result.
     pub(super) async fn run<R, F: Future<Output = Result<R, ApiError>>>(
         self,
-        write: impl FnOnce(&'a Operations, T, Actor, Instant) -> F,
+        write: impl FnOnce(&'a ApiOperations, T, Actor, Instant) -> F,
     ) -> RpcResult<R> {
         let request = self.request.into_inner();
         let result = Box::pin(write(self.operations, request, self.actor, self.deadline)).await;

@@ -23,7 +23,7 @@ use crate::operations::parse;
 
 service!(
     /// Counts the outcomes of attempts.
-    Stats
+    StatsService
 );
 
 const MINUTE: Span = Span::from_secs(60);
@@ -33,23 +33,23 @@ const ROWS_MAX: usize = 10_000;
 const MINUTES_MAX: usize = 1_000_000;
 
 #[tonic::async_trait]
-impl stats_server::Stats for Stats {
+impl stats_server::Stats for StatsService {
     async fn get(&self, request: Request<GetStatsRequest>) -> RpcResult<GetStatsResponse> {
-        read_response(self.count(request.into_inner()).await)
+        read_response(self.query_stats(request.into_inner()).await)
     }
 }
 
 /// The tenant, destination and destination type that identify a row of statistics.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Names {
+struct StatsRowKey {
     tenant: String,
     destination: String,
     kind: String,
 }
 
 /// The result of a count.
-enum Counting {
-    Done(Vec<(Names, Timestamp, AttemptCounters)>, AttemptCounters),
+enum StatsResult {
+    Done(Vec<(StatsRowKey, Timestamp, AttemptCounters)>, AttemptCounters),
     NoTenant,
     NoDestination,
     TooManyRows,
@@ -58,69 +58,69 @@ enum Counting {
 
 /// A validated request.
 #[derive(Clone)]
-struct Wanted {
+struct StatsQuery {
     tenant: Option<TenantId>,
     destination: Option<DestinationId>,
     kind: String,
-    by: StatsGroup,
+    group_by: StatsGroup,
     since: Timestamp,
     until: Timestamp,
-    every: Option<Span>,
+    interval: Option<Span>,
 }
 
-impl Stats {
-    async fn count(&self, request: GetStatsRequest) -> Result<GetStatsResponse, ApiError> {
+impl StatsService {
+    async fn query_stats(&self, request: GetStatsRequest) -> Result<GetStatsResponse, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let wanted = Wanted::of(&request, self.operations.replica().lease().state_now())?;
-        let asked = wanted.clone();
-        let answered = self
+        let stats_query = StatsQuery::from_request(&request, self.operations.replica().lease().state_now())?;
+        let query_copy = stats_query.clone();
+        let queried = self
             .operations
-            .query(freshness, move |view| asked.count(view))
+            .query(freshness, move |view| query_copy.aggregate(view))
             .await?;
-        let (rows, total) = match answered.value {
-            Counting::Done(rows, total) => (rows, total),
-            Counting::NoTenant => {
+        let (rows, total) = match queried.value {
+            StatsResult::Done(rows, total) => (rows, total),
+            StatsResult::NoTenant => {
                 return Err(ApiError::NotFound {
                     object_type: ObjectType::Tenant,
                     id: request.tenant,
                 });
             }
-            Counting::NoDestination => {
+            StatsResult::NoDestination => {
                 return Err(ApiError::NotFound {
                     object_type: ObjectType::Destination,
                     id: request.destination,
                 });
             }
-            Counting::TooManyRows => {
-                let why = format!(
+            StatsResult::TooManyRows => {
+                let reason = format!(
                     "the result would have more than {ROWS_MAX} rows; use a longer interval or a shorter \
                      time range"
                 );
-                return Err(ApiError::invalid("every", why));
+                return Err(ApiError::invalid("every", reason));
             }
-            Counting::TooManyMinutes => {
-                let why = format!(
+            StatsResult::TooManyMinutes => {
+                let reason = format!(
                     "the time range contains too many per-minute counters ({MINUTES_MAX} or more); use a \
                      later start, or specify a tenant"
                 );
-                return Err(ApiError::invalid("since", why));
+                return Err(ApiError::invalid("since", reason));
             }
         };
         Ok(GetStatsResponse {
-            total: Some(message(Names::default(), wanted.since, total)),
+            total: Some(row_to_proto(StatsRowKey::default(), stats_query.since, total)),
             rows: rows
                 .into_iter()
-                .map(|(names, begins, counted)| message(names, begins, counted))
+                .map(|(names, starts_at, counted)| row_to_proto(names, starts_at, counted))
                 .collect(),
-            until: convert::moment(wanted.until),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            until: convert::moment(stats_query.until),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 }
 
-impl Wanted {
-    fn of(request: &GetStatsRequest, now: Timestamp) -> Result<Self, ApiError> {
+impl StatsQuery {
+    fn from_request(request: &GetStatsRequest, now: Timestamp) -> Result<Self, ApiError> {
         let tenant = match request.tenant.as_str() {
             "" => None,
             text => Some(parse::id("tenant", text)?),
@@ -143,8 +143,8 @@ impl Wanted {
                 "must be earlier than `until`, which defaults to now",
             ));
         }
-        let kept = now.minus(limits::MINUTE_COUNTS_RETENTION);
-        if until <= kept {
+        let oldest_retained = now.minus(limits::MINUTE_COUNTS_RETENTION);
+        if until <= oldest_retained {
             return Err(ApiError::invalid(
                 "until",
                 "statistics are only kept for the last 30 days",
@@ -153,7 +153,7 @@ impl Wanted {
         // Round the time range to whole minutes, and limit it to the minutes whose counters are still kept. The
         // response reports this adjusted range.
         let minute = Span::from_secs(60).0;
-        let since = Timestamp(since.max(kept).0 / minute * minute);
+        let since = Timestamp(since.max(oldest_retained).0 / minute * minute);
         let until = Timestamp(until.0.div_ceil(minute).saturating_mul(minute)).min(until.max(now));
         if !request.kind.is_empty() && registry::find_adapter(&request.kind).is_none() {
             return Err(ApiError::NotFound {
@@ -174,7 +174,7 @@ impl Wanted {
             tenant,
             destination,
             kind: request.kind.clone(),
-            by: request.by(),
+            group_by: request.by(),
             // Do not let the time range reach further back than the counters' retention period, because no older
             // counters exist.
             since: since.max(
@@ -183,20 +183,20 @@ impl Wanted {
                     .minus(limits::MINUTE_COUNTS_RETENTION.plus(Span::HOUR)),
             ),
             until,
-            every,
+            interval: every,
         })
     }
 
-    fn count(&self, view: &dyn StoreReader) -> Result<Counting, StoreError> {
+    fn aggregate(&self, view: &dyn StoreReader) -> Result<StatsResult, StoreError> {
         let mut scope = StatsScope::default();
         if let Some(id) = &self.tenant {
             let Some(tenant) = config::tenant(view, id)? else {
-                return Ok(Counting::NoTenant);
+                return Ok(StatsResult::NoTenant);
             };
             scope.tenant = Some((Partition::for_tenant(&tenant.id), tenant.number));
             if let Some(id) = &self.destination {
                 let Some(destination) = config::destination(view, &tenant, id)? else {
-                    return Ok(Counting::NoDestination);
+                    return Ok(StatsResult::NoDestination);
                 };
                 scope.destination = Some(destination.number);
             }
@@ -212,7 +212,12 @@ impl Wanted {
                 destination,
                 ..
             } = minute;
-            let sum = sums.entry((partition, tenant, destination, self.begins(minute.starts_at)));
+            let sum = sums.entry((
+                partition,
+                tenant,
+                destination,
+                self.interval_start(minute.starts_at),
+            ));
             let sum = sum.or_default();
             *sum = sum.merge(minute.counts);
             match minutes >= MINUTES_MAX {
@@ -221,88 +226,90 @@ impl Wanted {
             }
         })?;
         if minutes >= MINUTES_MAX {
-            return Ok(Counting::TooManyMinutes);
+            return Ok(StatsResult::TooManyMinutes);
         }
-        self.group(view, sums)
+        self.group_rows(view, sums)
     }
 
     /// Returns the start of the reporting interval that contains `minute`.
-    fn begins(&self, minute: Timestamp) -> Timestamp {
+    fn interval_start(&self, minute: Timestamp) -> Timestamp {
         let first = Timestamp(self.since.0 / MINUTE.0 * MINUTE.0);
-        match self.every {
+        match self.interval {
             None => first,
             Some(every) => first.plus(Span(minute.since(first).0 / every.0 * every.0)),
         }
     }
 
-    fn group(
+    fn group_rows(
         &self,
         view: &dyn StoreReader,
         sums: BTreeMap<(Partition, TenantNo, DestinationNo, Timestamp), AttemptCounters>,
-    ) -> Result<Counting, StoreError> {
+    ) -> Result<StatsResult, StoreError> {
         let mut total = AttemptCounters::default();
-        let mut rows: BTreeMap<(Names, Timestamp), AttemptCounters> = BTreeMap::new();
-        let mut known: Option<((Partition, TenantNo, DestinationNo), Names)> = None;
-        for ((partition, tenant, destination, begins), counted) in sums {
-            let place = (partition, tenant, destination);
-            let names = match known.take().filter(|(at, _)| *at == place) {
+        let mut rows: BTreeMap<(StatsRowKey, Timestamp), AttemptCounters> = BTreeMap::new();
+        let mut known: Option<((Partition, TenantNo, DestinationNo), StatsRowKey)> = None;
+        for ((partition, tenant, destination, starts_at), counted) in sums {
+            let key = (partition, tenant, destination);
+            let names = match known.take().filter(|(at, _)| *at == key) {
                 Some((_, names)) => names,
-                None if self.kind.is_empty() && self.by == StatsGroup::Unspecified => Names::default(),
-                None => names(view, place)?,
+                None if self.kind.is_empty() && self.group_by == StatsGroup::Unspecified => {
+                    StatsRowKey::default()
+                }
+                None => look_up_row_key(view, key)?,
             };
-            let names = &known.insert((place, names)).1;
+            let names = &known.insert((key, names)).1;
             if !self.kind.is_empty() && self.kind != names.kind {
                 continue;
             }
             total = total.merge(counted);
-            let shown = match self.by {
-                StatsGroup::Unspecified if self.every.is_none() => continue,
-                StatsGroup::Unspecified => Names::default(),
-                StatsGroup::Tenant => Names {
+            let shown = match self.group_by {
+                StatsGroup::Unspecified if self.interval.is_none() => continue,
+                StatsGroup::Unspecified => StatsRowKey::default(),
+                StatsGroup::Tenant => StatsRowKey {
                     tenant: names.tenant.clone(),
-                    ..Names::default()
+                    ..StatsRowKey::default()
                 },
                 StatsGroup::Destination => names.clone(),
-                StatsGroup::Kind => Names {
+                StatsGroup::Kind => StatsRowKey {
                     kind: names.kind.clone(),
-                    ..Names::default()
+                    ..StatsRowKey::default()
                 },
             };
-            let row = rows.entry((shown, begins)).or_default();
+            let row = rows.entry((shown, starts_at)).or_default();
             *row = row.merge(counted);
             if rows.len() > ROWS_MAX {
-                return Ok(Counting::TooManyRows);
+                return Ok(StatsResult::TooManyRows);
             }
         }
         let rows = rows
             .into_iter()
-            .map(|((names, begins), counted)| (names, begins, counted));
-        Ok(Counting::Done(rows.collect(), total))
+            .map(|((names, starts_at), counted)| (names, starts_at, counted));
+        Ok(StatsResult::Done(rows.collect(), total))
     }
 }
 
 /// Looks up the tenant id, destination id and type of a destination, which may have been deleted.
-fn names(
+fn look_up_row_key(
     view: &dyn StoreReader,
     (partition, tenant, destination): (Partition, TenantNo, DestinationNo),
-) -> Result<Names, StoreError> {
-    let of = config::tenant_by_number(view, partition, tenant)?;
+) -> Result<StatsRowKey, StoreError> {
+    let tenant_row = config::tenant_by_number(view, partition, tenant)?;
     let at = config::destination_by_number(view, partition, tenant, destination)?;
-    Ok(Names {
-        tenant: of.map(|tenant| tenant.id.to_string()).unwrap_or_default(),
+    Ok(StatsRowKey {
+        tenant: tenant_row.map(|tenant| tenant.id.to_string()).unwrap_or_default(),
         destination: at.as_ref().map(|at| at.id.to_string()).unwrap_or_default(),
         kind: at.map(|at| at.spec.kind).unwrap_or_default(),
     })
 }
 
-fn message(names: Names, begins: Timestamp, counted: AttemptCounters) -> StatsRow {
+fn row_to_proto(names: StatsRowKey, starts_at: Timestamp, counted: AttemptCounters) -> StatsRow {
     let attempts = counted.delivered + counted.failed;
     let mean = counted.total_duration.0.checked_div(attempts).map(Span);
     StatsRow {
         tenant: names.tenant,
         destination: names.destination,
         kind: names.kind,
-        begins: convert::moment(begins),
+        begins: convert::moment(starts_at),
         delivered: counted.delivered,
         dead: counted.dead,
         failed_attempts: counted.failed,

@@ -13,25 +13,25 @@ use pushrail_model::{limits, tenant};
 use tonic::Request;
 
 use crate::convert;
-use crate::grpc::page::{PageRequest, fit_page};
+use crate::grpc::page::{PageRequest, truncate_page};
 use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
 use crate::grpc::service;
 use crate::operations::error::ApiError;
-use crate::operations::{Operations, parse};
+use crate::operations::{ApiOperations, parse};
 
 service!(
     /// Manages tenants.
-    Tenants
+    TenantsService
 );
 
 #[tonic::async_trait]
-impl tenants_server::Tenants for Tenants {
+impl tenants_server::Tenants for TenantsService {
     async fn create(&self, request: Request<CreateTenantRequest>) -> RpcResult<CreateTenantResponse> {
         let call = WriteCall::new(&self.operations, request)?;
         call.run(|operations, request, actor, deadline| async move {
             let created = operations.create_tenant(request, actor, deadline).await?;
             Ok(CreateTenantResponse {
-                tenant: Some(message(&created.tenant)),
+                tenant: Some(tenant_to_proto(&created.tenant)),
                 existed: created.existed,
                 token: created.token.to_string(),
             })
@@ -45,11 +45,11 @@ impl tenants_server::Tenants for Tenants {
 
     async fn expunge(&self, request: Request<ExpungeTenantRequest>) -> RpcResult<ExpungeTenantResponse> {
         let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
-        call.run(Operations::expunge_tenant).await
+        call.run(ApiOperations::expunge_tenant).await
     }
 
     async fn get(&self, request: Request<GetTenantRequest>) -> RpcResult<GetTenantResponse> {
-        read_response(self.find(request.into_inner()).await)
+        read_response(self.find_tenant(request.into_inner()).await)
     }
 
     async fn list(&self, request: Request<ListTenantsRequest>) -> RpcResult<ListTenantsResponse> {
@@ -61,7 +61,7 @@ impl tenants_server::Tenants for Tenants {
         call.run(|operations, request, actor, deadline| async move {
             let (current, token) = operations.update_tenant(request, actor, deadline).await?;
             Ok(UpdateTenantResponse {
-                tenant: Some(message(&current)),
+                tenant: Some(tenant_to_proto(&current)),
                 token: token.to_string(),
             })
         })
@@ -83,18 +83,18 @@ impl tenants_server::Tenants for Tenants {
     }
 }
 
-impl Tenants {
-    async fn find(&self, request: GetTenantRequest) -> Result<GetTenantResponse, ApiError> {
+impl TenantsService {
+    async fn find_tenant(&self, request: GetTenantRequest) -> Result<GetTenantResponse, ApiError> {
         let id: TenantId = parse::id("tenant", &request.tenant)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let answered = self
+        let queried = self
             .operations
-            .query_tenant(freshness, &id, |_, tenant| Ok(message(tenant)))
+            .query_tenant(freshness, &id, |_, tenant| Ok(tenant_to_proto(tenant)))
             .await?;
         Ok(GetTenantResponse {
-            tenant: Some(answered.value),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            tenant: Some(queried.value),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 
@@ -105,8 +105,8 @@ impl Tenants {
             .iter()
             .flat_map(|(name, text)| [name.as_str(), text.as_str()]);
         let filter: Vec<&str> = ["tenants"].into_iter().chain(pairs).collect();
-        let page_request = PageRequest::read(request.page_size, &request.page_token, &filter)?;
-        let after: Option<TenantId> = match page_request.after_text()? {
+        let page_request = PageRequest::parse(request.page_size, &request.page_token, &filter)?;
+        let after: Option<TenantId> = match page_request.cursor_as_str()? {
             Some(text) => Some(text.parse().map_err(|_| ApiError::PageToken)?),
             None => None,
         };
@@ -116,34 +116,34 @@ impl Tenants {
             true => rows + 1,
             false => limits::LIST_READS_MAX.max(rows + 1),
         };
-        let answered = self
+        let queried = self
             .operations
             .query(freshness, move |view| {
                 let mut read = config::tenants(view, after.as_ref(), reads)?;
                 let end = read.last().filter(|_| read.len() == reads);
                 let end = end.map(|last| last.id.to_string());
                 read.retain(|tenant| {
-                    let has =
+                    let has_label =
                         |(name, text): (&String, &String)| tenant.profile.labels.get(name) == Some(text);
-                    labels.iter().all(has)
+                    labels.iter().all(has_label)
                 });
-                let found: Vec<Tenant> = read.iter().take(rows + 1).map(message).collect();
+                let found: Vec<Tenant> = read.iter().take(rows + 1).map(tenant_to_proto).collect();
                 Ok((found, end))
             })
             .await?;
-        let (found, end) = answered.value;
-        let (tenants, more) = fit_page(found, rows, prost::Message::encoded_len);
+        let (found, end) = queried.value;
+        let (tenants, more) = truncate_page(found, rows, prost::Message::encoded_len);
         let last = tenants.last().filter(|_| more).map(|last| last.tenant.clone());
         Ok(ListTenantsResponse {
-            next_page_token: page_request.next(last.or(end).as_deref().map(str::as_bytes)),
+            next_page_token: page_request.next_token(last.or(end).as_deref().map(str::as_bytes)),
             tenants,
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 }
 
-fn message(tenant: &tenant::Tenant) -> Tenant {
+fn tenant_to_proto(tenant: &tenant::Tenant) -> Tenant {
     Tenant {
         tenant: tenant.id.to_string(),
         description: tenant.description.clone(),
@@ -155,7 +155,7 @@ fn message(tenant: &tenant::Tenant) -> Tenant {
         display_name: tenant.profile.display_name.clone(),
         labels: tenant.profile.labels.clone(),
         deleting: tenant.deleting,
-        retention: Some(convert::retention(&tenant.retention)),
-        quota: Some(convert::quota_message(&tenant.quota)),
+        retention: Some(convert::retention_to_proto(&tenant.retention)),
+        quota: Some(convert::quota_to_proto(&tenant.quota)),
     }
 }

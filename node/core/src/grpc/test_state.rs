@@ -26,21 +26,21 @@ use pushrail_model::verdict::Verdict;
 
 const HOOK: DestinationNo = DestinationNo(1);
 
-pub(super) struct State {
+pub(super) struct TestState {
     pub(super) store: MemoryStore,
     /// The state's clock, which advances by one second with every command.
     pub(super) time: Timestamp,
     index: u64,
 }
 
-impl State {
+impl TestState {
     pub(super) fn new() -> Self {
         let mut state = Self {
             store: MemoryStore::default(),
             time: Timestamp(20_000 * Span::DAY.0),
             index: 0,
         };
-        state.run(Command::PutTenant(PutTenant {
+        state.apply_command(Command::PutTenant(PutTenant {
             id: "acme".parse().unwrap(),
             description: String::new(),
             request_id: "t".to_owned(),
@@ -50,7 +50,7 @@ impl State {
             recipients: Vec::new(),
             profile: Default::default(),
         }));
-        state.run(Command::PutDestination(PutDestination {
+        state.apply_command(Command::PutDestination(PutDestination {
             tenant: "acme".parse().unwrap(),
             id: "hook".parse().unwrap(),
             spec: DestinationSpec {
@@ -68,7 +68,7 @@ impl State {
         state
     }
 
-    pub(super) fn run(&mut self, command: Command) {
+    pub(super) fn apply_command(&mut self, command: Command) {
         self.index += 1;
         self.time = self.time.plus(Span::from_secs(1));
         let batch = Batch {
@@ -104,7 +104,7 @@ impl State {
     pub(super) fn publish_payload(&mut self, event_type: &str, payload: Bytes) -> EventId {
         let tenant = self.tenant();
         let partition = Partition::for_tenant(&tenant.id);
-        self.run(Command::AcceptEvents(AcceptEvents {
+        self.apply_command(Command::AcceptEvents(AcceptEvents {
             partition,
             events: vec![NewEvent {
                 tenant: tenant.number,
@@ -158,7 +158,7 @@ impl State {
             observed: Observed::default(),
             verdict: Verdict::Settle,
         };
-        self.run(Command::RecordAttempts(RecordAttempts {
+        self.apply_command(Command::RecordAttempts(RecordAttempts {
             partition: event.partition,
             attempts: vec![attempt],
         }));

@@ -13,8 +13,8 @@ use pushrail_api::{failure, json};
 use pushrail_model::limits;
 use tonic::Status;
 
-use crate::http::problem::Problem;
-use crate::http::{HttpApi, IDEMPOTENCY_KEY, text_of};
+use crate::http::problem::HttpProblem;
+use crate::http::{HttpApi, IDEMPOTENCY_KEY, optional_header};
 use crate::operations::error::ApiError;
 use crate::operations::status;
 
@@ -26,34 +26,39 @@ pub(super) async fn publish(
     tenant: &str,
     parts: &Parts,
     body: &Bytes,
-) -> Result<Response, Problem> {
+) -> Result<Response, HttpProblem> {
     if let Some(query) = parts.uri.query().filter(|query| !query.is_empty()) {
-        return Err(Problem::invalid(
+        return Err(HttpProblem::invalid_field(
             query,
             "this path accepts no query parameters; set the fields in each event",
         ));
     }
-    let key = text_of(&parts.headers, &IDEMPOTENCY_KEY)?;
-    let events = read(tenant, key.as_deref(), body)?;
+    let key = optional_header(&parts.headers, &IDEMPOTENCY_KEY)?;
+    let events = parse_events(tenant, key.as_deref(), body)?;
     let request = PublishBatchRequest {
-        events: events.iter().map(|one| one.event.clone()).collect(),
+        events: events.iter().map(|numbered| numbered.event.clone()).collect(),
     };
     let path = "/pushrail.v1.Publisher/PublishBatch";
-    let answer = operations
-        .ask(path, request.encode_to_vec().into(), parts)
+    let response = operations
+        .call_encoded(path, request.encode_to_vec().into(), parts)
         .await?;
-    let answer = PublishBatchResponse::decode(answer).map_err(|_| Problem::unreadable_answer())?;
-    let mut results = answer.results.into_iter();
+    let response = PublishBatchResponse::decode(response).map_err(|_| HttpProblem::undecodable_response())?;
+    let mut results = response.results.into_iter();
     let lines = events
         .iter()
         .enumerate()
-        .map(|(index, numbered)| format!("{}\n", line(numbered, index, results.next())));
+        .map(|(index, numbered)| format!("{}\n", result_line(numbered, index, results.next())));
     let lines: String = lines.collect();
     Ok(([(CONTENT_TYPE, NDJSON)], lines).into_response())
 }
 
-pub(super) fn read(tenant: &str, key: Option<&str>, body: &[u8]) -> Result<Vec<Numbered>, Problem> {
-    let text = std::str::from_utf8(body).map_err(|_| Problem::invalid("", "the body must be UTF-8"))?;
+pub(super) fn parse_events(
+    tenant: &str,
+    key: Option<&str>,
+    body: &[u8],
+) -> Result<Vec<Numbered>, HttpProblem> {
+    let text =
+        std::str::from_utf8(body).map_err(|_| HttpProblem::invalid_field("", "the body must be UTF-8"))?;
     check_size(tenant, event_lines::count(text))?;
     check_length(
         IDEMPOTENCY_KEY.as_str(),
@@ -65,32 +70,44 @@ pub(super) fn read(tenant: &str, key: Option<&str>, body: &[u8]) -> Result<Vec<N
         content_type: "application/json",
         key,
     };
-    let batch = event_lines::read(text, defaults).map_err(|Fault { place, wrong, .. }| match place {
-        Some(place) => Problem::invalid(&place, &wrong),
-        None => Problem::invalid(
-            "",
-            &format!("the body must have one JSON object per line: {wrong}"),
-        ),
-    })?;
-    let foreign = batch.events.iter().find(|one| one.event.tenant != tenant);
+    let batch = event_lines::read(text, defaults).map_err(
+        |Fault {
+             place: location,
+             wrong: message,
+             ..
+         }| match location {
+            Some(location) => HttpProblem::invalid_field(&location, &message),
+            None => HttpProblem::invalid_field(
+                "",
+                &format!("the body must have one JSON object per line: {message}"),
+            ),
+        },
+    )?;
+    let foreign = batch
+        .events
+        .iter()
+        .find(|numbered| numbered.event.tenant != tenant);
     match foreign {
         None => Ok(batch.events),
-        Some(one) => {
-            let why = format!(
+        Some(numbered) => {
+            let reason = format!(
                 "the event's tenant is {}, but the tenant in the path is {tenant}",
-                one.event.tenant
+                numbered.event.tenant
             );
-            Err(Problem::invalid(&format!("{} {}", batch.unit, one.number), &why))
+            Err(HttpProblem::invalid_field(
+                &format!("{} {}", batch.unit, numbered.number),
+                &reason,
+            ))
         }
     }
 }
 
 /// Checks the number of events and the length of the tenant id before a batch is parsed. This limits memory use,
 /// because each event gets its own copy of the tenant id.
-pub(super) fn check_size(tenant: &str, events: usize) -> Result<(), Problem> {
+pub(super) fn check_size(tenant: &str, events: usize) -> Result<(), HttpProblem> {
     let max = limits::PUBLISH_BATCH_EVENTS_MAX;
     if events > max {
-        return Err(invalid(
+        return Err(invalid_field_error(
             "events",
             format!("must have 1 to {max} events, got {events}"),
         ));
@@ -98,9 +115,9 @@ pub(super) fn check_size(tenant: &str, events: usize) -> Result<(), Problem> {
     check_length("tenant", tenant, limits::NAME_BYTES_MAX)
 }
 
-fn check_length(field: &str, text: &str, max: usize) -> Result<(), Problem> {
+fn check_length(field: &str, text: &str, max: usize) -> Result<(), HttpProblem> {
     if text.len() > max {
-        return Err(invalid(
+        return Err(invalid_field_error(
             field,
             format!("must be at most {max} bytes, got {}", text.len()),
         ));
@@ -109,12 +126,12 @@ fn check_length(field: &str, text: &str, max: usize) -> Result<(), Problem> {
 }
 
 /// Returns the error for an invalid field, in the same form as the gRPC service would.
-fn invalid(field: &str, why: String) -> Problem {
-    Problem::of(&status::write(ApiError::invalid(field, why)))
+fn invalid_field_error(field: &str, reason: String) -> HttpProblem {
+    HttpProblem::from_status(&status::from_write_error(ApiError::invalid(field, reason)))
 }
 
-fn line(numbered: &Numbered, index: usize, result: Option<PublishResult>) -> serde_json::Value {
-    let refusal = match result.and_then(|result| result.result) {
+fn result_line(numbered: &Numbered, index: usize, result: Option<PublishResult>) -> serde_json::Value {
+    let rejection = match result.and_then(|result| result.result) {
         Some(publish_result::Result::Accepted(receipt)) => {
             return as_json(numbered, index, Ok(json::of(&receipt)));
         }
@@ -126,7 +143,7 @@ fn line(numbered: &Numbered, index: usize, result: Option<PublishResult>) -> ser
             index,
         ),
     };
-    as_json(numbered, index, Err(&refusal))
+    as_json(numbered, index, Err(&rejection))
 }
 
 #[cfg(test)]
@@ -134,26 +151,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_are_events_of_the_paths_tenant_with_keys_from_the_header() {
+    fn lines_use_path_tenant_and_header_key() {
         let body =
             b"{\"type\":\"a\",\"data\":1}\n\n{\"type\":\"b\",\"text\":\"x\",\"idempotency_key\":\"own\"}\n";
         let keys = |key| {
-            let events = read("acme", key, body).unwrap().into_iter();
-            let keys = events.map(|one| (one.event.tenant, one.event.idempotency_key));
+            let events = parse_events("acme", key, body).unwrap().into_iter();
+            let keys = events.map(|numbered| (numbered.event.tenant, numbered.event.idempotency_key));
             keys.collect::<Vec<_>>()
         };
         let acme = |key: &str| ("acme".to_owned(), key.to_owned());
 
         assert_eq!(keys(Some("k")), [acme("k.1"), acme("own")]);
         assert_eq!(keys(None), [acme(""), acme("own")]);
-        for wrong in [
+        for invalid in [
             "",
             "{}",
             "{\"type\":\"a\",\"data\":1,\"tenant\":\"globex\"}",
             "\u{0}",
         ] {
-            assert!(read("acme", None, wrong.as_bytes()).is_err(), "{wrong}");
+            assert!(
+                parse_events("acme", None, invalid.as_bytes()).is_err(),
+                "{invalid}"
+            );
         }
-        assert!(read("acme", None, b"\xff").is_err());
+        assert!(parse_events("acme", None, b"\xff").is_err());
     }
 }

@@ -14,8 +14,8 @@ use pushrail_model::{json, limits};
 use serde_json::value::RawValue;
 
 use crate::http::batch;
-use crate::http::problem::Problem;
-use crate::http::publish::{JSON, moment};
+use crate::http::problem::HttpProblem;
+use crate::http::publish::{JSON, parse_timestamp};
 
 /// The names of CloudEvent attributes.
 const VERSION: &str = "specversion";
@@ -25,37 +25,42 @@ const ENCODING: &str = "datacontentencoding";
 pub(super) type CloudEvent = BTreeMap<String, Box<RawValue>>;
 
 /// Parses the fields of a CloudEvent.
-pub(super) fn object(body: &[u8]) -> Result<CloudEvent, Problem> {
+pub(super) fn parse_object(body: &[u8]) -> Result<CloudEvent, HttpProblem> {
     let members = json::count_top_level_items(body);
     if members > limits::JSON_MEMBERS_MAX {
-        let why = format!(
+        let reason = format!(
             "the CloudEvent has too many fields: it can have at most {} attributes, but has {members} top-level \
              fields",
             limits::TEXTS_MAX
         );
-        return Err(Problem::invalid("", &why));
+        return Err(HttpProblem::invalid_field("", &reason));
     }
-    serde_json::from_slice(body)
-        .map_err(|error| Problem::invalid("", &format!("the body is not a valid CloudEvent: {error}")))
+    serde_json::from_slice(body).map_err(|error| {
+        HttpProblem::invalid_field("", &format!("the body is not a valid CloudEvent: {error}"))
+    })
 }
 
 /// Converts an array of CloudEvents to events of this tenant.
-pub(super) fn of_batch(tenant: &str, body: &[u8]) -> Result<Vec<NewEvent>, Problem> {
+pub(super) fn from_batch(tenant: &str, body: &[u8]) -> Result<Vec<NewEvent>, HttpProblem> {
     batch::check_size(tenant, json::count_top_level_items(body))?;
     let events: Vec<&RawValue> = serde_json::from_slice(body).map_err(|error| {
-        Problem::invalid("", &format!("the body is not an array of CloudEvents: {error}"))
+        HttpProblem::invalid_field("", &format!("the body is not an array of CloudEvents: {error}"))
     })?;
     let events = events.into_iter().map(|event| {
         Ok(NewEvent {
             tenant: tenant.to_owned(),
-            ..of_object(object(event.get().as_bytes())?)?
+            ..from_structured_mode(parse_object(event.get().as_bytes())?)?
         })
     });
     events.collect()
 }
 
 /// Converts a CloudEvent in binary mode, where everything except the data is in headers.
-pub(super) fn of_headers(parts: &Parts, content_type: &str, body: Bytes) -> Result<NewEvent, Problem> {
+pub(super) fn from_binary_mode(
+    parts: &Parts,
+    content_type: &str,
+    body: Bytes,
+) -> Result<NewEvent, HttpProblem> {
     let mut context = BTreeMap::new();
     for (name, value) in &parts.headers {
         let value = value.to_str().ok();
@@ -70,31 +75,32 @@ pub(super) fn of_headers(parts: &Parts, content_type: &str, body: Bytes) -> Resu
         content_type
     };
     let encoding = context.get(ENCODING).map(String::as_str);
-    let body = match is_encoded(context.get(VERSION).map(String::as_str), encoding)? {
+    let body = match is_base64_encoded(context.get(VERSION).map(String::as_str), encoding)? {
         true => {
             context.remove(ENCODING);
-            decoded("body", Some(&body))?
+            decode_base64("body", Some(&body))?
         }
         false => body,
     };
-    of_context(context, content_type.to_owned(), body)
+    from_attributes(context, content_type.to_owned(), body)
 }
 
 /// Converts a CloudEvent in structured mode, which is one JSON object. Its data is preserved exactly as written.
-pub(super) fn of_object(mut object: CloudEvent) -> Result<NewEvent, Problem> {
+pub(super) fn from_structured_mode(mut object: CloudEvent) -> Result<NewEvent, HttpProblem> {
     let text = |raw: &RawValue| serde_json::from_str::<String>(raw.get()).ok();
     object.retain(|_, raw| raw.get() != "null");
-    let said = |name: &str| object.get(name).and_then(|raw| text(raw));
-    let is_encoded = is_encoded(said(VERSION).as_deref(), said(ENCODING).as_deref())?;
+    let attribute = |name: &str| object.get(name).and_then(|raw| text(raw));
+    let is_encoded = is_base64_encoded(attribute(VERSION).as_deref(), attribute(ENCODING).as_deref())?;
     if is_encoded {
         object.remove(ENCODING);
     }
     let content_type = object.remove("datacontenttype").and_then(|raw| text(&raw));
     let content_type = content_type.unwrap_or_else(|| JSON.to_owned());
-    let of_text = |field: &str, raw: &RawValue| decoded(field, text(raw).as_deref().map(str::as_bytes));
+    let decode_field =
+        |field: &str, raw: &RawValue| decode_base64(field, text(raw).as_deref().map(str::as_bytes));
     let data = match (object.remove("data"), object.remove("data_base64")) {
-        (_, Some(encoded)) => of_text("data_base64", &encoded)?,
-        (Some(data), None) if is_encoded => of_text("data", &data)?,
+        (_, Some(encoded)) => decode_field("data_base64", &encoded)?,
+        (Some(data), None) if is_encoded => decode_field("data", &data)?,
         (Some(data), None) => match text(&data) {
             Some(text) if !is_json(&content_type) => text.into(),
             Some(_) | None => data.get().to_owned().into(),
@@ -105,28 +111,28 @@ pub(super) fn of_object(mut object: CloudEvent) -> Result<NewEvent, Problem> {
         let text = text(&raw);
         (name, text.unwrap_or_else(|| raw.get().to_owned()))
     });
-    of_context(context.collect(), content_type, data)
+    from_attributes(context.collect(), content_type, data)
 }
 
 /// Builds an event from a CloudEvent's attributes. `source` and `id` form the idempotency key. CloudEvent attributes
 /// that have no matching event field become attributes of the event.
-fn of_context(
+fn from_attributes(
     mut context: BTreeMap<String, String>,
     content_type: String,
     payload: Bytes,
-) -> Result<NewEvent, Problem> {
+) -> Result<NewEvent, HttpProblem> {
     context.remove(VERSION);
     let mut part = |name: &str| {
         let value = context.remove(name);
-        value.ok_or_else(|| Problem::invalid(name, "required in a CloudEvent"))
+        value.ok_or_else(|| HttpProblem::invalid_field(name, "required in a CloudEvent"))
     };
     let (id, event_type) = (part("id")?, part("type")?);
     let time = context
         .remove("time")
-        .map(|time| moment("time", &time))
+        .map(|time| parse_timestamp("time", &time))
         .transpose()?;
     let source = context.get("source").cloned();
-    let source = source.ok_or_else(|| Problem::invalid("source", "required in a CloudEvent"))?;
+    let source = source.ok_or_else(|| HttpProblem::invalid_field("source", "required in a CloudEvent"))?;
     Ok(NewEvent {
         event_type,
         content_type,
@@ -141,23 +147,26 @@ fn of_context(
 
 /// Whether a CloudEvent of version 0.3 marks its data as base64 with the `datacontentencoding` attribute. Later
 /// CloudEvents versions use `data_base64` instead.
-fn is_encoded(version: Option<&str>, encoding: Option<&str>) -> Result<bool, Problem> {
+fn is_base64_encoded(version: Option<&str>, encoding: Option<&str>) -> Result<bool, HttpProblem> {
     match encoding.filter(|_| version == Some("0.3")) {
         None => Ok(false),
         Some(encoding) if encoding.eq_ignore_ascii_case("base64") => Ok(true),
-        Some(_) => Err(Problem::invalid(ENCODING, "must be `base64` or omitted")),
+        Some(_) => Err(HttpProblem::invalid_field(
+            ENCODING,
+            "must be `base64` or omitted",
+        )),
     }
 }
 
 /// Decodes a base64 field, which may contain line breaks.
-fn decoded(field: &str, encoded: Option<&[u8]>) -> Result<Bytes, Problem> {
+fn decode_base64(field: &str, encoded: Option<&[u8]>) -> Result<Bytes, HttpProblem> {
     let bytes = encoded.and_then(|encoded| {
-        let letters = encoded.iter().copied().filter(|byte| !byte.is_ascii_whitespace());
-        STANDARD.decode(letters.collect::<Vec<u8>>()).ok()
+        let characters = encoded.iter().copied().filter(|byte| !byte.is_ascii_whitespace());
+        STANDARD.decode(characters.collect::<Vec<u8>>()).ok()
     });
     bytes
         .map(Bytes::from)
-        .ok_or_else(|| Problem::invalid(field, "must be standard base64 with padding"))
+        .ok_or_else(|| HttpProblem::invalid_field(field, "must be standard base64 with padding"))
 }
 
 #[cfg(test)]
@@ -165,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cloud_events_data_stays_as_it_is_written() {
+    fn preserves_cloud_event_data_verbatim() {
         for (fields, payload, content_type) in [
             (
                 r#""data": {"price": 12.10, "id": 123456789012345678901}"#,
@@ -194,7 +203,7 @@ mod tests {
                 r#"{{"specversion":"1.0","id":"7","source":"/shop","type":"order.paid","n":1,{fields}}}"#
             );
 
-            let event = of_object(object(body.as_bytes()).unwrap()).unwrap();
+            let event = from_structured_mode(parse_object(body.as_bytes()).unwrap()).unwrap();
 
             assert_eq!(
                 (&event.payload[..], event.content_type.as_str()),
@@ -208,32 +217,33 @@ mod tests {
     }
 
     #[test]
-    fn data_in_base64_is_decoded_as_its_version_says() {
-        let taken = |version: &str, fields: &str| {
+    fn decodes_base64_data_per_spec_version() {
+        let parse = |version: &str, fields: &str| {
             let body = format!(
                 r#"{{"specversion":"{version}","id":"7","source":"/shop","type":"order.paid",{fields}}}"#
             );
-            of_object(object(body.as_bytes()).unwrap()).map(|event| (event.payload, event.attributes.len()))
+            from_structured_mode(parse_object(body.as_bytes()).unwrap())
+                .map(|event| (event.payload, event.attributes.len()))
         };
         let encoded = r#""datacontentencoding":"Base64","datacontenttype":"application/json","data":"eyJh\r\nIjoxfQ==""#;
 
         // The one remaining attribute is `source`.
-        assert_eq!(taken("0.3", encoded).unwrap(), (r#"{"a":1}"#.into(), 1));
-        let (payload, attributes) = taken("1.0", encoded).unwrap();
+        assert_eq!(parse("0.3", encoded).unwrap(), (r#"{"a":1}"#.into(), 1));
+        let (payload, attributes) = parse("1.0", encoded).unwrap();
         assert_eq!((&payload[..6], attributes), (&b"\"eyJh\\"[..], 2));
-        for wrong in [
+        for invalid in [
             r#""datacontentencoding":"base64","data":{"a":1}"#,
             r#""datacontentencoding":"base64","data":"a""#,
             r#""datacontentencoding":"quoted-printable","data":"a""#,
             r#""data_base64":5"#,
         ] {
-            assert!(taken("0.3", wrong).is_err(), "{wrong}");
+            assert!(parse("0.3", invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn a_body_in_base64_is_decoded_where_a_header_says_so() {
-        let taken = |version: &str| {
+    fn decodes_base64_body_if_header_is_set() {
+        let parse = |version: &str| {
             let request = axum::http::Request::post("/")
                 .header("ce-specversion", version)
                 .header("ce-datacontentencoding", "base64")
@@ -241,9 +251,11 @@ mod tests {
                 .header("ce-source", "/shop")
                 .header("ce-type", "order.paid");
             let (parts, ()) = request.body(()).unwrap().into_parts();
-            of_headers(&parts, "image/png", "aGk=\n".into()).unwrap().payload
+            from_binary_mode(&parts, "image/png", "aGk=\n".into())
+                .unwrap()
+                .payload
         };
 
-        assert_eq!((taken("0.3"), taken("1.0")), ("hi".into(), "aGk=\n".into()));
+        assert_eq!((parse("0.3"), parse("1.0")), ("hi".into(), "aGk=\n".into()));
     }
 }

@@ -13,7 +13,7 @@ use flate2::write::GzEncoder;
 /// Responses shorter than this are not compressed, because they fit in one packet anyway.
 const BYTES_MIN: u64 = 1400;
 /// Responses of at least this size are compressed on a blocking thread, so that they do not delay other calls.
-const BYTES_AT_ONCE_MAX: usize = 64 * 1024;
+const INLINE_BYTES_MAX: usize = 64 * 1024;
 
 /// Whether a request accepts gzip (RFC 9110, 12.5.3).
 pub(super) fn accepts_gzip(headers: &HeaderMap) -> bool {
@@ -34,7 +34,7 @@ pub(super) fn accepts_gzip(headers: &HeaderMap) -> bool {
 }
 
 /// Returns the response, compressed if that makes it shorter.
-pub(super) async fn compressed(response: Response, accepts_gzip: bool) -> Response {
+pub(super) async fn maybe_compress(response: Response, accepts_gzip: bool) -> Response {
     let length = response.body().size_hint().exact();
     if length.is_none_or(|bytes| bytes < BYTES_MIN) {
         return response;
@@ -49,7 +49,7 @@ pub(super) async fn compressed(response: Response, accepts_gzip: bool) -> Respon
         return Response::from_parts(head, Body::empty());
     };
     let packed = match plain.len() {
-        ..BYTES_AT_ONCE_MAX => gzip(&plain).ok(),
+        ..INLINE_BYTES_MAX => gzip(&plain).ok(),
         _ => {
             let plain = plain.clone();
             let packed = tokio::task::spawn_blocking(move || gzip(&plain)).await;
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn gzip_is_accepted_where_it_is_named_or_all_is() {
+    fn accepts_gzip_by_name_or_wildcard() {
         for (header, accepts) in [
             ("gzip, deflate, br", true),
             ("br, X-GZip ; q=0.5", true),
@@ -106,9 +106,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_answer_is_compressed_where_it_pays() {
+    async fn compresses_only_when_worthwhile() {
         let (large, medium) = ("[1,2,3]".repeat(20_000), "[1,2,3]".repeat(300));
-        for (text, accepts, is_packed) in [
+        for (text, accepts, is_compressed) in [
             (large.as_str(), true, true),
             (&large, false, false),
             (&medium, true, true),
@@ -116,14 +116,17 @@ mod tests {
         ] {
             let response = ([(ETAG, "\"7\"")], text.to_owned()).into_response();
 
-            let (head, body) = compressed(response, accepts).await.into_parts();
+            let (head, body) = maybe_compress(response, accepts).await.into_parts();
 
             let body = to_bytes(body, usize::MAX).await.unwrap();
-            assert_eq!(head.headers.contains_key(CONTENT_ENCODING), is_packed);
+            assert_eq!(head.headers.contains_key(CONTENT_ENCODING), is_compressed);
             assert_eq!(head.headers.contains_key(VARY), text.len() > 1400);
-            assert_eq!(head.headers[ETAG], if is_packed { "W/\"7\"" } else { "\"7\"" });
+            assert_eq!(
+                head.headers[ETAG],
+                if is_compressed { "W/\"7\"" } else { "\"7\"" }
+            );
             let mut plain = String::new();
-            match is_packed {
+            match is_compressed {
                 true => drop(GzDecoder::new(&body[..]).read_to_string(&mut plain).unwrap()),
                 false => plain.push_str(std::str::from_utf8(&body).unwrap()),
             }

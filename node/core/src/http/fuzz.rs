@@ -12,18 +12,18 @@ const LINE: &str =
 const CLOUD_EVENT: &str = r#"{"specversion":"1.0","id":"7","source":"/shop","type":"a","n":1,"time":"2026-03-01T09:30:00Z","data":{"a":[1]}}"#;
 
 /// Returns JSON members with distinct names, each followed by a comma.
-fn members(count: usize) -> String {
+fn json_members(count: usize) -> String {
     (0..count).map(|number| format!("\"{number:x}\":\"\",")).collect()
 }
 
 /// If `result` is an error, asserts that its HTTP response is short, even if the error quotes a long input.
-fn checked<T>(result: Result<T, Problem>) -> Option<T> {
-    let check = |problem: Problem| assert!(problem.into_http().body().len() < 20_000);
+fn assert_short_error<T>(result: Result<T, HttpProblem>) -> Option<T> {
+    let check = |problem: HttpProblem| assert!(problem.into_http().body().len() < 20_000);
     result.map_err(check).ok()
 }
 
 #[test]
-fn any_json_body_is_parsed_within_limits() {
+fn parses_any_json_body_within_limits() {
     let samples = [
         r#"{"a":[{"":0},{"":0},"x"],"b":null}"#.to_owned(),
         format!(r#"{{"a":[{}0]}}"#, r#"{"":0},"#.repeat(100_000)),
@@ -31,11 +31,13 @@ fn any_json_body_is_parsed_within_limits() {
     ];
 
     let fuzzer = Fuzzer::new(samples).cases(60).bytes_max(256 * 1024);
-    fuzzer.memory(34 * MIB, 4).run(|body| drop(checked(object(body))));
+    fuzzer
+        .memory(34 * MIB, 4)
+        .run(|body| drop(assert_short_error(parse_json_object(body))));
 }
 
 #[test]
-fn any_batch_of_lines_is_parsed_within_limits() {
+fn parses_any_ndjson_batch_within_limits() {
     // Include a long tenant id and a long idempotency key, because both are copied into each event.
     let samples = [
         format!("acme key {LINE}{LINE}"),
@@ -43,7 +45,7 @@ fn any_batch_of_lines_is_parsed_within_limits() {
         "acme key {}{}{}".to_owned(),
         format!(
             "acme key {}",
-            LINE.replace("\"k\"", &format!("{}\"k\"", members(300)))
+            LINE.replace("\"k\"", &format!("{}\"k\"", json_members(300)))
         ),
         format!("acme {} {}", "k".repeat(20_000), LINE.repeat(200)),
         format!("{} key {}", "t".repeat(20_000), LINE.repeat(200)),
@@ -53,7 +55,8 @@ fn any_batch_of_lines_is_parsed_within_limits() {
     fuzzer.memory(MIB, 8).run_text(|text| {
         let (tenant, rest) = text.split_once(' ').unwrap_or(("acme", text));
         let (key, body) = rest.split_once(' ').unwrap_or(("key", rest));
-        let events = checked(batch::read(tenant, Some(key), body.as_bytes())).unwrap_or_default();
+        let events =
+            assert_short_error(batch::parse_events(tenant, Some(key), body.as_bytes())).unwrap_or_default();
         assert!(events.len() <= limits::PUBLISH_BATCH_EVENTS_MAX);
         for numbered in events {
             assert_eq!(numbered.event.tenant, tenant);
@@ -63,13 +66,13 @@ fn any_batch_of_lines_is_parsed_within_limits() {
 }
 
 #[test]
-fn any_cloud_events_are_parsed_within_limits() {
+fn parses_any_cloud_event_within_limits() {
     let samples = [
         CLOUD_EVENT.to_owned(),
         format!("[{CLOUD_EVENT},{CLOUD_EVENT}]"),
         r#"[{"":0},{"":0},{"":0}]"#.to_owned(),
         r#"{"specversion":"0.3","id":"7","source":"/","type":"a","datacontentencoding":"base64","data":"aGk="}"#.to_owned(),
-        CLOUD_EVENT.replacen('{', &format!("{{{}", members(300)), 1),
+        CLOUD_EVENT.replacen('{', &format!("{{{}", json_members(300)), 1),
     ];
 
     let fuzzer = Fuzzer::new(samples).tokens(["data_base64", "datacontenttype", "null"]);
@@ -78,17 +81,19 @@ fn any_cloud_events_are_parsed_within_limits() {
         .bytes_max(256 * 1024)
         .memory(MIB, 10)
         .run(|body| {
-            let one = checked(cloud_events::object(body).and_then(cloud_events::of_object));
-            let many = checked(cloud_events::of_batch("acme", body)).unwrap_or_default();
+            let single = assert_short_error(
+                cloud_events::parse_object(body).and_then(cloud_events::from_structured_mode),
+            );
+            let many = assert_short_error(cloud_events::from_batch("acme", body)).unwrap_or_default();
             assert!(many.len() <= limits::PUBLISH_BATCH_EVENTS_MAX);
-            for event in many.iter().chain(&one) {
+            for event in many.iter().chain(&single) {
                 assert!(event.attributes.len() <= limits::JSON_MEMBERS_MAX);
             }
         });
 }
 
 #[test]
-fn any_query_and_headers_of_an_event_are_parsed_within_limits() {
+fn parses_any_query_and_headers_within_limits() {
     let samples = [
         "/v1/tenants/a%2Eb/events?type=a&attribute[k]=v&attribute.l=w&time=2026-03-01T09:30:00Z\nif-match:W/\"7\"",
         "/v1/tenants/acme/events:batch\nce-specversion:0.3\nce-id:7\nce-source:%2Fshop\nce-type:a\n\
@@ -107,10 +112,14 @@ fn any_query_and_headers_of_an_event_are_parsed_within_limits() {
         let Ok((parts, ())) = request.body(()).map(axum::http::Request::into_parts) else {
             return;
         };
-        drop(publish::form_of(parts.uri.path()));
+        drop(publish::match_path(parts.uri.path()));
         compress::accepts_gzip(&parts.headers);
-        checked(fields_of(binding, &parts.headers, &Map::new()));
-        checked(publish::plain(&parts, "", "", Bytes::new()));
-        checked(cloud_events::of_headers(&parts, "", Bytes::from_static(b"aGk=")));
+        assert_short_error(fields_from_headers(binding, &parts.headers, &Map::new()));
+        assert_short_error(publish::event_from_raw_body(&parts, "", "", Bytes::new()));
+        assert_short_error(cloud_events::from_binary_mode(
+            &parts,
+            "",
+            Bytes::from_static(b"aGk="),
+        ));
     });
 }

@@ -68,11 +68,11 @@ pub(crate) async fn call(
     if let Some(status) = failed(Status::from_header_map(&trailers)) {
         return Err(status);
     }
-    let answer = collected.to_bytes();
-    match answer.len() {
+    let response = collected.to_bytes();
+    match response.len() {
         ..GRPC_PREFIX_BYTES => Err(Status::internal(
             "the node's internal gRPC response has no message",
         )),
-        _ => Ok(answer.slice(GRPC_PREFIX_BYTES..)),
+        _ => Ok(response.slice(GRPC_PREFIX_BYTES..)),
     }
 }

@@ -10,21 +10,21 @@ use tonic::Status;
 use tonic_types::StatusExt as _;
 
 use crate::operations::error::ApiError;
-use crate::operations::status::{self, FIELD_BYTES_MAX, MESSAGE_BYTES_MAX, TEXT_BYTES_MAX, clip};
+use crate::operations::status::{self, FIELD_BYTES_MAX, MESSAGE_BYTES_MAX, TEXT_BYTES_MAX, truncate_middle};
 
 /// An error response of the HTTP API.
 #[derive(Debug)]
-pub(crate) struct Problem(Box<Content>);
+pub(crate) struct HttpProblem(Box<ProblemDetails>);
 
 #[derive(Debug, Serialize)]
-struct Content {
+struct ProblemDetails {
     title: &'static str,
     status: u16,
     detail: String,
     /// A stable identifier that programs can rely on.
     reason: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    violations: Vec<Violation>,
+    violations: Vec<InvalidField>,
     /// Whether a failed write was accepted: `no` or `unknown`. It is omitted for reads, and if neither applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     accepted: Option<String>,
@@ -34,17 +34,17 @@ struct Content {
 }
 
 #[derive(Debug, Serialize)]
-struct Violation {
+struct InvalidField {
     field: String,
     description: String,
 }
 
-impl Problem {
+impl HttpProblem {
     fn new(status: StatusCode, reason: &str, detail: impl Into<String>) -> Self {
-        Self(Box::new(Content {
+        Self(Box::new(ProblemDetails {
             title: status.canonical_reason().unwrap_or("Error"),
             status: status.as_u16(),
-            detail: clip(&detail.into(), MESSAGE_BYTES_MAX),
+            detail: truncate_middle(&detail.into(), MESSAGE_BYTES_MAX),
             reason: reason.to_owned(),
             violations: Vec::new(),
             accepted: None,
@@ -53,7 +53,7 @@ impl Problem {
     }
 
     /// Converts a gRPC error.
-    pub(crate) fn of(status: &Status) -> Self {
+    pub(crate) fn from_status(status: &Status) -> Self {
         let details = status.get_error_details();
         let info = details.error_info();
         let reason = info.map_or_else(
@@ -61,7 +61,7 @@ impl Problem {
             |info| info.reason.clone(),
         );
         let violations = details.bad_request().map(|request| &request.field_violations);
-        let violations = violations.into_iter().flatten().map(|violation| Violation {
+        let violations = violations.into_iter().flatten().map(|violation| InvalidField {
             field: violation.field.clone(),
             description: violation.description.clone(),
         });
@@ -76,42 +76,45 @@ impl Problem {
     }
 
     /// Creates the error that is returned when the response of a gRPC service cannot be decoded.
-    pub(super) fn unreadable_answer() -> Self {
-        Self::of(&Status::internal(
+    pub(super) fn undecodable_response() -> Self {
+        Self::from_status(&Status::internal(
             "the node's internal gRPC response could not be decoded",
         ))
     }
 
     /// Creates the error for an invalid field. An empty name refers to the whole request.
-    pub(super) fn invalid(field: &str, why: &str) -> Self {
-        let (field, why) = (clip(field, FIELD_BYTES_MAX), clip(why, TEXT_BYTES_MAX));
+    pub(super) fn invalid_field(field: &str, reason: &str) -> Self {
+        let (field, reason) = (
+            truncate_middle(field, FIELD_BYTES_MAX),
+            truncate_middle(reason, TEXT_BYTES_MAX),
+        );
         let detail = match field.as_str() {
-            "" => why.clone(),
-            field => format!("{field}: {why}"),
+            "" => reason.clone(),
+            field => format!("{field}: {reason}"),
         };
         let mut problem = Self::new(StatusCode::BAD_REQUEST, "INVALID_ARGUMENT", detail);
-        problem.0.violations.push(Violation {
+        problem.0.violations.push(InvalidField {
             field,
-            description: why,
+            description: reason,
         });
         problem
     }
 
     /// Creates the error for JSON that is not a valid request for the method.
-    pub(super) fn unreadable(Unreadable { field, why }: Unreadable) -> Self {
-        Self::invalid(&field, &why)
+    pub(super) fn invalid_json(Unreadable { field, why: reason }: Unreadable) -> Self {
+        Self::invalid_field(&field, &reason)
     }
 
     /// Creates the error for a body that could not be read. A body that is too large or too slow gets its dedicated
     /// HTTP status, 413 or 408.
-    pub(crate) fn of_body(error: ApiError) -> Self {
-        let status = status::write(error.clone());
+    pub(crate) fn from_body_error(error: ApiError) -> Self {
+        let status = status::from_write_error(error.clone());
         let (code, reason) = if let ApiError::RequestTooLarge { .. } = error {
             (StatusCode::PAYLOAD_TOO_LARGE, "TOO_LARGE")
         } else if let ApiError::RequestTimeout { .. } = error {
-            (StatusCode::REQUEST_TIMEOUT, status::reason(&error).name)
+            (StatusCode::REQUEST_TIMEOUT, status::error_reason(&error).name)
         } else {
-            return Self::of(&status);
+            return Self::from_status(&status);
         };
         Self::new(code, reason, status.message())
     }
@@ -123,7 +126,7 @@ impl Problem {
     }
 
     /// Creates the error for an unsupported content encoding.
-    pub(super) fn unknown_coding(coding: &str) -> Self {
+    pub(super) fn unsupported_encoding(coding: &str) -> Self {
         let detail = format!("content-encoding: `{coding}` is not supported; use gzip or identity");
         Self::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "UNKNOWN_ENCODING", detail)
     }
@@ -141,18 +144,18 @@ impl Problem {
     }
 
     /// Creates the error for a request from a web page of another origin.
-    pub(super) fn foreign(detail: &str) -> Self {
+    pub(super) fn cross_origin(detail: &str) -> Self {
         Self::new(StatusCode::FORBIDDEN, "FOREIGN_ORIGIN", detail)
     }
 }
 
-impl IntoResponse for Problem {
+impl IntoResponse for HttpProblem {
     fn into_response(self) -> Response {
         self.into_http().map(Into::into)
     }
 }
 
-impl Problem {
+impl HttpProblem {
     /// Builds the HTTP response.
     pub(super) fn into_http(self) -> axum::http::Response<String> {
         let Self(content) = self;

@@ -8,44 +8,54 @@ use pushrail_adapters::fair_share::FairShareLimiter;
 
 use super::*;
 
-fn of(method: &str, path: &str, headers: &[(HeaderName, &str)], body: &str) -> Vec<(&'static str, String)> {
+fn header_fields(
+    method: &str,
+    path: &str,
+    headers: &[(HeaderName, &str)],
+    body: &str,
+) -> Vec<(&'static str, String)> {
     let Found::Method(binding, _) = http::find(method, path) else {
         panic!("{path}");
     };
     let headers = headers
         .iter()
         .map(|(name, value)| (name.clone(), value.parse().unwrap()));
-    fields_of(binding, &headers.collect(), &object(body.as_bytes()).unwrap()).unwrap()
+    fields_from_headers(
+        binding,
+        &headers.collect(),
+        &parse_json_object(body.as_bytes()).unwrap(),
+    )
+    .unwrap()
 }
 
 #[test]
-fn a_key_and_a_version_may_stand_in_headers() {
+fn reads_key_and_version_from_headers() {
     let hook = "/v1/tenants/acme/destinations/hook";
     let both = [(IDEMPOTENCY_KEY, "k"), (IF_MATCH, "\"7\"")];
 
     assert_eq!(
-        of("PATCH", hook, &both, ""),
+        header_fields("PATCH", hook, &both, ""),
         [("request_id", "k".to_owned()), ("version", "7".to_owned())]
     );
     assert_eq!(
-        of("PATCH", hook, &both, r#"{"request_id":"own","version":3}"#),
+        header_fields("PATCH", hook, &both, r#"{"request_id":"own","version":3}"#),
         []
     );
     assert_eq!(
-        of("POST", "/v1/tenants/acme/events:publish", &both[..1], ""),
+        header_fields("POST", "/v1/tenants/acme/events:publish", &both[..1], ""),
         [("event.idempotency_key", "k".to_owned())]
     );
-    assert_eq!(of("GET", hook, &both, ""), []);
+    assert_eq!(header_fields("GET", hook, &both, ""), []);
 }
 
 #[test]
-fn a_body_is_an_object_or_nothing() {
-    assert!(object(b" \n").unwrap().is_empty());
-    assert!(object(b"[1]").is_err() && object(b"{").is_err());
+fn body_must_be_object_or_empty() {
+    assert!(parse_json_object(b" \n").unwrap().is_empty());
+    assert!(parse_json_object(b"[1]").is_err() && parse_json_object(b"{").is_err());
 }
 
 #[test]
-fn a_compressed_body_is_taken_as_what_it_was() {
+fn decompresses_gzip_body() {
     let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
     gzip.write_all(b"{}").unwrap();
     let packed = Bytes::from(gzip.finish().unwrap());
@@ -55,7 +65,7 @@ fn a_compressed_body_is_taken_as_what_it_was() {
     let body = |coding: &'static str, body: &Bytes| {
         let headers = [(CONTENT_ENCODING, HeaderValue::from_static(coding))];
         let mut share = FairShareLimiter::new(usize::MAX).try_acquire("acme", 1).unwrap();
-        unpacked(
+        decompress_body(
             &headers.into_iter().collect(),
             body.clone(),
             PUBLISH_BYTES_MAX,
@@ -72,7 +82,7 @@ fn a_compressed_body_is_taken_as_what_it_was() {
 }
 
 #[test]
-fn a_key_without_text_is_refused() {
+fn rejects_empty_idempotency_key() {
     let headers = |text: &'static str| {
         [(IDEMPOTENCY_KEY, HeaderValue::from_static(text))]
             .into_iter()
@@ -80,9 +90,12 @@ fn a_key_without_text_is_refused() {
     };
 
     assert_eq!(
-        text_of(&headers("k"), &IDEMPOTENCY_KEY).ok(),
+        optional_header(&headers("k"), &IDEMPOTENCY_KEY).ok(),
         Some(Some("k".to_owned()))
     );
-    assert_eq!(text_of(&HeaderMap::new(), &IDEMPOTENCY_KEY).ok(), Some(None));
-    assert!(text_of(&headers(""), &IDEMPOTENCY_KEY).is_err());
+    assert_eq!(
+        optional_header(&HeaderMap::new(), &IDEMPOTENCY_KEY).ok(),
+        Some(None)
+    );
+    assert!(optional_header(&headers(""), &IDEMPOTENCY_KEY).is_err());
 }

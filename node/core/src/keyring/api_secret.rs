@@ -9,18 +9,18 @@ use sha2::{Digest as _, Sha256};
 const PREFIX: &str = "prk_";
 
 /// The secret of an API key. Its `Debug` output is redacted.
-pub(crate) struct Secret {
+pub(crate) struct ApiKeySecret {
     id: ApiKeyId,
     text: String,
 }
 
-impl fmt::Debug for Secret {
+impl fmt::Debug for ApiKeySecret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Secret(…)")
     }
 }
 
-impl Secret {
+impl ApiKeySecret {
     /// Generates a new secret.
     pub(crate) fn generate(id: &ApiKeyId) -> Self {
         let (high, low) = (rand::random::<u128>(), rand::random::<u64>());
@@ -56,8 +56,8 @@ impl Secret {
     }
 
     /// Whether the secret matches a stored hash.
-    pub(crate) fn fits(&self, kept: u128) -> bool {
-        self.hash() == kept
+    pub(crate) fn matches_hash(&self, stored: u128) -> bool {
+        self.hash() == stored
     }
 }
 
@@ -69,8 +69,8 @@ pub(crate) fn hash(text: &str) -> u128 {
 
 /// Whether two strings are equal and not empty. The running time does not reveal where they differ, which prevents
 /// timing attacks.
-pub(crate) fn is_same(expected: &str, given: &str) -> bool {
-    !expected.is_empty() && Sha256::digest(expected) == Sha256::digest(given)
+pub(crate) fn secrets_match(expected: &str, supplied: &str) -> bool {
+    !expected.is_empty() && Sha256::digest(expected) == Sha256::digest(supplied)
 }
 
 #[cfg(test)]
@@ -78,20 +78,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_secret_names_its_key_and_fits_no_other() {
+    fn secret_has_key_id_and_unique_hash() {
         for id in ["backend", "shop_eu.1", "_"] {
             let id: ApiKeyId = id.parse().unwrap();
-            let (one, other) = (Secret::generate(&id), Secret::generate(&id));
+            let (first, other) = (ApiKeySecret::generate(&id), ApiKeySecret::generate(&id));
 
-            let read = Secret::parse(one.expose()).unwrap();
+            let read = ApiKeySecret::parse(first.expose()).unwrap();
 
             assert_eq!(read.id(), &id);
-            assert!(read.fits(one.hash()) && !read.fits(other.hash()));
+            assert!(read.matches_hash(first.hash()) && !read.matches_hash(other.hash()));
             assert_eq!(format!("{read:?}"), "Secret(…)");
         }
-        for wrong in ["", "prk_", "prk_x", "x_y_z", "prk_a b_00"] {
-            assert!(Secret::parse(wrong).is_none(), "{wrong}");
+        for invalid in ["", "prk_", "prk_x", "x_y_z", "prk_a b_00"] {
+            assert!(ApiKeySecret::parse(invalid).is_none(), "{invalid}");
         }
-        assert!(is_same("a", "a") && !is_same("a", "b") && !is_same("", ""));
+        assert!(secrets_match("a", "a") && !secrets_match("a", "b") && !secrets_match("", ""));
     }
 }

@@ -5,7 +5,7 @@ use pushrail_api::private::EventKey;
 use pushrail_model::ids::TenantNo;
 use pushrail_model::shard::Partition;
 
-use super::{Keyring, Locked};
+use super::{Keyring, SealError};
 
 impl Keyring {
     /// Encrypts a private event's key.
@@ -14,11 +14,11 @@ impl Keyring {
         &self,
         tenant: (Partition, TenantNo),
         key: EventKey,
-    ) -> Result<Bytes, Locked> {
-        if !self.seals() {
-            return Err(Locked::Keyless);
+    ) -> Result<Bytes, SealError> {
+        if !self.can_seal() {
+            return Err(SealError::NoKey);
         }
-        self.seal_for(owner(tenant).as_bytes(), &key.0)
+        self.seal_with_context(event_key_context(tenant).as_bytes(), &key.0)
     }
 
     /// Decrypts a private event's key.
@@ -26,13 +26,13 @@ impl Keyring {
         &self,
         tenant: (Partition, TenantNo),
         sealed: &Bytes,
-    ) -> Result<EventKey, Locked> {
-        let plain = self.open_for(owner(tenant).as_bytes(), sealed)?;
+    ) -> Result<EventKey, SealError> {
+        let plain = self.open_with_context(event_key_context(tenant).as_bytes(), sealed)?;
         plain
             .as_ref()
             .try_into()
             .map(EventKey)
-            .map_err(|_| Locked::Refused { key: String::new() })
+            .map_err(|_| SealError::AuthenticationFailed { key: String::new() })
     }
 
     /// Whether the keyring has older keys in addition to the one that it encrypts with.
@@ -41,6 +41,6 @@ impl Keyring {
     }
 }
 
-fn owner((partition, tenant): (Partition, TenantNo)) -> String {
+fn event_key_context((partition, tenant): (Partition, TenantNo)) -> String {
     format!("pushrail event key 1\0{}\0{}", partition.number(), tenant.0)
 }

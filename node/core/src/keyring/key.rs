@@ -17,10 +17,10 @@ pub(super) const KEY_BYTES: usize = 32;
 const FINGERPRINT: &[u8] = b"pushrail key fingerprint 1";
 const FINGERPRINT_BYTES: usize = 4;
 /// The separator between a key's id and its fingerprint. No id contains it.
-const MARK: char = '.';
+const FINGERPRINT_SEPARATOR: char = '.';
 
 /// A key of a node.
-pub(super) struct Key {
+pub(super) struct EncryptionKey {
     /// The id that the operator chose.
     pub(super) id: String,
     /// The key's id followed by its fingerprint. This name is stored in front of encrypted data. If two nodes have
@@ -32,19 +32,19 @@ pub(super) struct Key {
 }
 
 /// Parses an entry `id:base64`.
-pub(super) fn read(entry: &str) -> Option<Key> {
+pub(super) fn parse(entry: &str) -> Option<EncryptionKey> {
     let (id, encoded) = entry.split_once(':')?;
-    let known = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || matches!(b, b'-' | b'_');
-    if id.is_empty() || id.len() > ID_BYTES_MAX || !id.bytes().all(known) {
+    let is_allowed = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || matches!(b, b'-' | b'_');
+    if id.is_empty() || id.len() > ID_BYTES_MAX || !id.bytes().all(is_allowed) {
         return None;
     }
     let key: [u8; KEY_BYTES] = STANDARD.decode(encoded.trim()).ok()?.try_into().ok()?;
     let cipher = XChaCha20Poly1305::new(&key.into());
     let derived = Sha256::digest([b"pushrail sessions 1", key.as_slice()].concat());
-    Some(Key {
+    Some(EncryptionKey {
         session_secret: u128::from_be_bytes(*derived.first_chunk()?),
         id: id.to_owned(),
-        name: format!("{id}{MARK}{}", fingerprint(&cipher)?),
+        name: format!("{id}{FINGERPRINT_SEPARATOR}{}", fingerprint(&cipher)?),
         cipher,
     })
 }
@@ -52,11 +52,13 @@ pub(super) fn read(entry: &str) -> Option<Key> {
 /// Returns hex digits that distinguish keys without revealing anything else about them. The digits come from the
 /// authentication tag of an empty message, encrypted with a nonce that no credential uses.
 fn fingerprint(cipher: &XChaCha20Poly1305) -> Option<String> {
-    let nothing = Payload {
+    let empty_payload = Payload {
         msg: &[],
         aad: FINGERPRINT,
     };
-    let tag = cipher.encrypt(&XNonce::from([0; NONCE_BYTES]), nothing).ok()?;
+    let tag = cipher
+        .encrypt(&XNonce::from([0; NONCE_BYTES]), empty_payload)
+        .ok()?;
     let digits = tag
         .iter()
         .take(FINGERPRINT_BYTES)
@@ -65,6 +67,6 @@ fn fingerprint(cipher: &XChaCha20Poly1305) -> Option<String> {
 }
 
 /// Returns the id part of a key's name, without the fingerprint.
-pub(super) fn id_of(name: &str) -> &str {
-    name.split_once(MARK).map_or(name, |(id, _)| id)
+pub(super) fn id_from_name(name: &str) -> &str {
+    name.split_once(FINGERPRINT_SEPARATOR).map_or(name, |(id, _)| id)
 }

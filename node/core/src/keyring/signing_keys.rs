@@ -3,24 +3,24 @@
 use bytes::Bytes;
 use pushrail_model::issuer::SigningKey;
 
-use super::{Keyring, Locked};
+use super::{Keyring, SealError};
 
 impl Keyring {
     /// Encrypts a signing key.
     /// Invariant: unlike a credential, a signing key is never stored unencrypted.
-    pub(crate) fn seal_signing_key(&self, id: &str, private: &[u8]) -> Result<Bytes, Locked> {
-        if !self.seals() {
-            return Err(Locked::Keyless);
+    pub(crate) fn seal_signing_key(&self, id: &str, private: &[u8]) -> Result<Bytes, SealError> {
+        if !self.can_seal() {
+            return Err(SealError::NoKey);
         }
-        self.seal_for(owner(id).as_bytes(), private)
+        self.seal_with_context(signing_key_context(id).as_bytes(), private)
     }
 
     /// Decrypts a signing key.
-    pub(crate) fn open_signing_key(&self, key: &SigningKey) -> Result<Bytes, Locked> {
-        self.open_for(owner(&key.id).as_bytes(), &key.sealed)
+    pub(crate) fn open_signing_key(&self, key: &SigningKey) -> Result<Bytes, SealError> {
+        self.open_with_context(signing_key_context(&key.id).as_bytes(), &key.sealed)
     }
 }
 
-fn owner(id: &str) -> String {
+fn signing_key_context(id: &str) -> String {
     format!("pushrail signing key 1\0{id}")
 }

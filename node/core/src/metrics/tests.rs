@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::*;
 
 #[test]
-fn names_follow_the_rules_and_stand_once() {
+fn metric_names_are_valid_and_unique() {
     let names: BTreeSet<&str> = ALL.iter().map(|metric| metric.name).collect();
 
     assert_eq!(names.len(), ALL.len());
@@ -26,20 +26,20 @@ fn names_follow_the_rules_and_stand_once() {
 }
 
 #[test]
-fn the_page_lists_every_figure() {
+fn docs_list_every_metric() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/metrics.md");
     if std::env::var_os("UPDATE").is_some() {
         let page = std::fs::read_to_string(path).unwrap();
-        std::fs::write(path, updated(&page)).unwrap();
+        std::fs::write(path, regenerate_doc_table(&page)).unwrap();
     }
     let page = std::fs::read_to_string(path).unwrap();
-    let shown: Vec<&str> = page.lines().filter(|line| line.starts_with("| `")).collect();
+    let documented: Vec<&str> = page.lines().filter(|line| line.starts_with("| `")).collect();
 
-    let expected = rows();
-    assert_eq!(shown, expected);
+    let expected = doc_table_rows();
+    assert_eq!(documented, expected);
 }
 
-fn rows() -> Vec<String> {
+fn doc_table_rows() -> Vec<String> {
     ALL.iter()
         .map(|metric| {
             let labels: Vec<String> = metric.labels.iter().map(|label| format!("`{label}`")).collect();
@@ -47,29 +47,29 @@ fn rows() -> Vec<String> {
             format!(
                 "| `{name}` | {metric_type} | {} | {} |",
                 labels.join(", "),
-                metric.what
+                metric.description
             )
         })
         .collect()
 }
 
 /// Returns the documentation page with its table of metrics regenerated.
-fn updated(page: &str) -> String {
+fn regenerate_doc_table(page: &str) -> String {
     let mut lines: Vec<String> = Vec::new();
     for line in page.lines() {
         if !line.starts_with("| `") {
             lines.push(line.to_owned());
         }
         if line.starts_with("|---") {
-            lines.extend(rows());
+            lines.extend(doc_table_rows());
         }
     }
     lines.join("\n") + "\n"
 }
 
 #[test]
-fn what_is_counted_is_rendered() {
-    let handle = start();
+fn renders_recorded_metrics() {
+    let handle = install_recorder();
 
     metrics::counter!(RETRIES_SCHEDULED_TOTAL, "kind" => "webhook").increment(2);
 

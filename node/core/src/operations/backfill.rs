@@ -16,18 +16,18 @@ use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
 use pushrail_scripts::{ScriptError, ScriptEvent};
 
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
-use crate::operations::routing::{Filtered, Routing};
+use crate::operations::routing::{FilterResults, TenantRouting};
 use crate::transform;
 
 /// The number of events that are read and filtered at a time. The tenant's newly published events may have to wait
 /// until these events have been filtered.
-const PIECE_EVENTS: usize = 64;
+const CHUNK_EVENTS: usize = 64;
 
 /// The events to examine, and when to stop.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Search {
+pub(crate) struct BackfillSearch {
     pub(crate) destination: DestinationNo,
     /// The log positions to search. The start is inclusive and the end is exclusive.
     pub(crate) range: (EventSeq, EventSeq),
@@ -36,29 +36,29 @@ pub(crate) struct Search {
     /// The search stops once the selected events' payloads have this size.
     pub(crate) bytes_max: usize,
     /// The search reads no further events after this time has passed.
-    pub(crate) within: Duration,
+    pub(crate) time_limit: Duration,
 }
 
-impl Search {
-    /// Returns a search for counting, which covers as many events as it can `within` the given time.
-    pub(crate) fn counting(
+impl BackfillSearch {
+    /// Returns a search for counting, which covers as many events as it can `time_limit` the given time.
+    pub(crate) fn for_count(
         destination: DestinationNo,
         range: (EventSeq, EventSeq),
-        within: Duration,
+        time_limit: Duration,
     ) -> Self {
         Self {
             destination,
             range,
             events_max: limits::COUNT_READS_MAX,
             bytes_max: usize::MAX,
-            within,
+            time_limit,
         }
     }
 }
 
 /// The result of examining consecutive events.
 #[derive(Debug, Default)]
-pub(crate) struct Selection {
+pub(crate) struct BackfillSelection {
     /// The routing revision with which all of the events were examined.
     pub(crate) revision: Option<LogIndex>,
     pub(crate) events: Vec<SelectedEvent>,
@@ -69,109 +69,113 @@ pub(crate) struct Selection {
     pub(crate) last: bool,
 }
 
-impl Operations {
-    /// Like [`Operations::select_backfill`], but for an API call. Only a few such calls may run filters at a time.
+impl ApiOperations {
+    /// Like [`ApiOperations::select_backfill`], but for an API call. Only a few such calls may run filters at a time.
     pub(crate) async fn count_backfill(
         &self,
         tenant: &TenantId,
-        search: Search,
-    ) -> Result<Selection, ApiError> {
+        search: BackfillSearch,
+    ) -> Result<BackfillSelection, ApiError> {
         let slot = self.inner.previews.try_acquire(tenant.as_str(), 1);
         let _slot = slot.ok_or(ApiError::Busy {
-            with: "backfill counts, previews and route tests in progress (at most 8 for one tenant)",
+            resource: "backfill counts, previews and route tests in progress (at most 8 for one tenant)",
         })?;
         self.select_backfill(tenant, search).await
     }
 
     /// Examines events from the start of the range, until the range ends or the search reaches one of its limits.
-    pub(crate) async fn select_backfill(&self, id: &TenantId, search: Search) -> Result<Selection, ApiError> {
-        let began = Instant::now();
-        let mut found = Selection {
+    pub(crate) async fn select_backfill(
+        &self,
+        id: &TenantId,
+        search: BackfillSearch,
+    ) -> Result<BackfillSelection, ApiError> {
+        let started_at = Instant::now();
+        let mut found = BackfillSelection {
             next: search.range.0,
-            ..Selection::default()
+            ..BackfillSelection::default()
         };
         let mut bytes = 0;
         loop {
-            let (routing, piece) = self.read_piece(id, search, found.next).await?;
+            let (routing, chunk) = self.read_chunk(id, search, found.next).await?;
             if *found.revision.get_or_insert(routing.revision) != routing.revision {
                 return Ok(found);
             }
-            let filtered = self.filter_piece(id, &routing, &piece).await?;
-            for ((event, obstacle), filtered) in piece.events.iter().zip(filtered) {
+            let filtered = self.filter_chunk(id, &routing, &chunk).await?;
+            for ((event, skip_reason), filtered) in chunk.events.iter().zip(filtered) {
                 if found.events.len() >= search.events_max || bytes >= search.bytes_max {
                     return Ok(found);
                 }
-                match select(&routing, event, *obstacle, filtered) {
+                match select_route(&routing, event, *skip_reason, filtered) {
                     Ok(selected) => {
                         bytes += event.new.payload.bytes.len();
                         found.events.push(selected);
                     }
-                    Err(why) => found.skipped.increment(why),
+                    Err(reason) => found.skipped.increment(reason),
                 }
                 found.next = EventSeq {
                     position: event.id.seq.position + 1,
                     ..event.id.seq
                 };
             }
-            found.last = piece.last;
-            if found.last || began.elapsed() >= search.within {
+            found.last = chunk.last;
+            if found.last || started_at.elapsed() >= search.time_limit {
                 return Ok(found);
             }
         }
     }
 
-    async fn read_piece(
+    async fn read_chunk(
         &self,
         id: &TenantId,
-        search: Search,
+        search: BackfillSearch,
         from: EventSeq,
-    ) -> Result<(Routing, BackfillCandidates), ApiError> {
+    ) -> Result<(TenantRouting, BackfillCandidates), ApiError> {
         let (this, now) = (self.clone(), self.replica().lease().state_now());
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
-            let routing = this.inner.routing.of_tenant(view, tenant)?;
+            let routing = this.inner.routing.get_for_tenant(view, tenant)?;
             let range = (from, search.range.1);
-            let piece =
-                backfill::read_candidates(view, tenant, search.destination, range, PIECE_EVENTS, now)?;
-            Ok((routing.only(search.destination), piece))
+            let chunk =
+                backfill::read_candidates(view, tenant, search.destination, range, CHUNK_EVENTS, now)?;
+            Ok((routing.for_destination(search.destination), chunk))
         };
         Ok(self.query_tenant(Freshness::Local, id, query).await?.value)
     }
 
     /// Returns the results of each event's filters. No filter runs on an event that cannot be backfilled.
-    async fn filter_piece(
+    async fn filter_chunk(
         &self,
         tenant: &TenantId,
-        routing: &Routing,
-        piece: &BackfillCandidates,
-    ) -> Result<Vec<Filtered>, ApiError> {
-        let mut results = vec![Filtered::new(); piece.events.len()];
-        let (mut places, mut events) = (Vec::new(), Vec::new());
-        for (place, (event, obstacle)) in piece.events.iter().enumerate() {
-            let filters = routing.filters(&event.new.event_type, event.new.is_notice());
-            if obstacle.is_some() || filters.is_empty() {
+        routing: &TenantRouting,
+        chunk: &BackfillCandidates,
+    ) -> Result<Vec<FilterResults>, ApiError> {
+        let mut results = vec![FilterResults::new(); chunk.events.len()];
+        let (mut indexes, mut events) = (Vec::new(), Vec::new());
+        for (index, (event, skip_reason)) in chunk.events.iter().enumerate() {
+            let filters = routing.filters_for_type(&event.new.event_type, event.new.is_notice());
+            if skip_reason.is_some() || filters.is_empty() {
                 continue;
             }
             let Ok(payload) = payload::decompress(&event.new.payload) else {
-                results[place] = vec![Err("the payload cannot be read".to_owned()); filters.len()];
+                results[index] = vec![Err("the payload cannot be read".to_owned()); filters.len()];
                 continue;
             };
             // As at publishing, filters do not see the event's id.
             let event = ScriptEvent {
                 id: String::new(),
-                ..transform::script_event(event, payload)
+                ..transform::to_script_event(event, payload)
             };
-            places.push(place);
+            indexes.push(index);
             events.push((event, filters));
         }
         if events.is_empty() {
             return Ok(results);
         }
-        let answers = self.inner.scripts.run_filters(tenant.as_str(), events).await;
-        for (place, answers) in places.into_iter().zip(answers) {
-            for answer in answers {
-                results[place].push(match answer {
+        let filter_results = self.inner.scripts.run_filters(tenant.as_str(), events).await;
+        for (index, filter_results) in indexes.into_iter().zip(filter_results) {
+            for response in filter_results {
+                results[index].push(match response {
                     Ok(passes) => Ok(passes),
-                    Err(ScriptError::Unavailable(why)) => return Err(ApiError::NotAccepted { why }),
+                    Err(ScriptError::Unavailable(reason)) => return Err(ApiError::NotAccepted { reason }),
                     Err(error @ ScriptError::Failed { .. }) => Err(error.to_string()),
                 });
             }
@@ -181,20 +185,20 @@ impl Operations {
 }
 
 /// Returns the route that selects an event, or why the event is skipped. `routing` has only one destination's routes.
-fn select(
-    routing: &Routing,
+fn select_route(
+    routing: &TenantRouting,
     event: &Event,
-    obstacle: Option<SkipReason>,
-    filtered: Filtered,
+    skip_reason: Option<SkipReason>,
+    filtered: FilterResults,
 ) -> Result<SelectedEvent, SkipReason> {
     let (event_type, is_notice) = (&event.new.event_type, event.new.is_notice());
-    if obstacle != Some(SkipReason::AlreadyRouted) && !routing.has_type(event_type, is_notice) {
+    if skip_reason != Some(SkipReason::AlreadyRouted) && !routing.matches_type(event_type, is_notice) {
         return Err(SkipReason::NoRoute);
     }
-    if let Some(why) = obstacle {
-        return Err(why);
+    if let Some(reason) = skip_reason {
+        return Err(reason);
     }
-    let routed = routing.decide(event_type, is_notice, filtered);
+    let routed = routing.route_event(event_type, is_notice, filtered);
     let first = |reason| routed.decisions.iter().find(|decision| decision.reason == reason);
     let (decision, filter_error) = match (
         first(DecisionReason::Matched),

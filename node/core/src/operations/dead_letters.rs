@@ -18,42 +18,42 @@ use pushrail_raft::replica::AppliedProposal;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
-use crate::operations::Operations;
-use crate::operations::error::{ApiError, applied_but};
-use crate::operations::settings::removed_since;
+use crate::operations::ApiOperations;
+use crate::operations::error::{ApiError, read_back_error};
+use crate::operations::settings::deleted_since_error;
 
 /// A job and its destination's id.
 #[derive(Clone, Debug)]
-pub(crate) struct NamedJob {
+pub(crate) struct JobWithDestination {
     pub(crate) job: Job,
     /// The id of the job's destination. It is empty if the destination was deleted, or if the job covers the whole
     /// tenant.
     pub(crate) destination: String,
     /// If the job covers all of the tenant's destinations, this is the destination that it is currently processing.
-    pub(crate) present_destination: String,
+    pub(crate) current_destination: String,
 }
 
-impl NamedJob {
+impl JobWithDestination {
     /// Looks up the destination's id.
-    pub(crate) fn of(view: &dyn StoreReader, tenant: &Tenant, job: Job) -> Result<Self, StoreError> {
+    pub(crate) fn resolve(view: &dyn StoreReader, tenant: &Tenant, job: Job) -> Result<Self, StoreError> {
         let partition = Partition::for_tenant(&tenant.id);
         let name = |number| {
             let found = config::destination_by_number(view, partition, tenant.number, number)?;
             Ok::<_, StoreError>(found.map(|found| found.id.to_string()).unwrap_or_default())
         };
-        let present = match job.state.is_finished() {
+        let current = match job.state.is_finished() {
             true => DestinationNo(0),
             false => job.cursor.destination,
         };
         Ok(Self {
             destination: name(job.destination)?,
-            present_destination: name(present)?,
+            current_destination: name(current)?,
             job,
         })
     }
 }
 
-impl Operations {
+impl ApiOperations {
     /// Restarts selected deliveries of one tenant. Returns one result for each, in order.
     pub(crate) async fn start_replay(
         &self,
@@ -61,10 +61,10 @@ impl Operations {
         deadline: Instant,
     ) -> Result<(Vec<ReplayOutcome>, ConsistencyToken), ApiError> {
         let proposed = self.propose(Command::StartReplay(replay), deadline).await?;
-        let Response::Replay(answers) = proposed.response else {
-            return Err(ApiError::unexpected(&proposed.response));
+        let Response::Replay(responses) = proposed.response else {
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         };
-        Ok((answers, proposed.token))
+        Ok((responses, proposed.token))
     }
 
     /// Discards dead letters of one tenant. Returns one result for each, in order.
@@ -84,10 +84,10 @@ impl Operations {
             actor: Some(actor),
         });
         let proposed = self.propose(command, deadline).await?;
-        let Response::Discards(answers) = proposed.response else {
-            return Err(ApiError::unexpected(&proposed.response));
+        let Response::Discards(responses) = proposed.response else {
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         };
-        Ok((answers, proposed.token))
+        Ok((responses, proposed.token))
     }
 
     /// Returns the storage key of each delivery id, in order. If this node does not know a delivery, the read is
@@ -112,66 +112,72 @@ impl Operations {
             });
             Ok(keys.collect::<Vec<_>>())
         };
-        let known = |keys: &[DeliveryKey]| keys.iter().all(|key| key.destination != DestinationNo(0));
-        let local = self.query_tenant_by(Freshness::Local, deadline, tenant, query.clone());
+        let all_known = |keys: &[DeliveryKey]| keys.iter().all(|key| key.destination != DestinationNo(0));
+        let local = self.query_tenant_until(Freshness::Local, deadline, tenant, query.clone());
         let local = local.await?.value;
-        if known(&local) {
+        if all_known(&local) {
             return Ok(local);
         }
-        let linearizable = self.query_tenant_by(Freshness::Linearizable, deadline, tenant, query);
+        let linearizable = self.query_tenant_until(Freshness::Linearizable, deadline, tenant, query);
         Ok(linearizable.await?.value)
     }
 
     /// Starts a job. A job that sends deliveries also tracks their outcomes, if the data format supports that.
     pub(crate) async fn start_job(
         &self,
-        mut wish: StartJob,
+        mut command: StartJob,
         deadline: Instant,
-    ) -> Result<(NamedJob, ConsistencyToken), ApiError> {
-        let tenant = wish.tenant.clone();
-        wish.follow |= wish.kind != JobKind::Discard && query::format(&self.replica().view())? >= FORMAT_V3;
-        let proposed = self.propose(Command::StartJob(wish), deadline).await?;
-        self.job_at(deadline, &tenant, &proposed).await
+    ) -> Result<(JobWithDestination, ConsistencyToken), ApiError> {
+        let tenant = command.tenant.clone();
+        command.follow |=
+            command.kind != JobKind::Discard && query::format(&self.replica().view())? >= FORMAT_V3;
+        let proposed = self.propose(Command::StartJob(command), deadline).await?;
+        self.read_back_job(deadline, &tenant, &proposed).await
     }
 
     /// Cancels a job.
     pub(crate) async fn cancel_job(
         &self,
-        wish: CancelJob,
+        command: CancelJob,
         deadline: Instant,
-    ) -> Result<(NamedJob, ConsistencyToken), ApiError> {
-        let tenant = wish.tenant.clone();
-        let proposed = self.propose(Command::CancelJob(wish), deadline).await?;
-        self.job_at(deadline, &tenant, &proposed).await
+    ) -> Result<(JobWithDestination, ConsistencyToken), ApiError> {
+        let tenant = command.tenant.clone();
+        let proposed = self.propose(Command::CancelJob(command), deadline).await?;
+        self.read_back_job(deadline, &tenant, &proposed).await
     }
 
     /// Pauses or resumes a job.
     pub(crate) async fn set_job_state(
         &self,
-        wish: SetJobState,
+        command: SetJobState,
         deadline: Instant,
-    ) -> Result<(NamedJob, ConsistencyToken), ApiError> {
-        let tenant = wish.tenant.clone();
-        let proposed = self.propose(Command::SetJobState(wish), deadline).await?;
-        self.job_at(deadline, &tenant, &proposed).await
+    ) -> Result<(JobWithDestination, ConsistencyToken), ApiError> {
+        let tenant = command.tenant.clone();
+        let proposed = self.propose(Command::SetJobState(command), deadline).await?;
+        self.read_back_job(deadline, &tenant, &proposed).await
     }
 
-    async fn job_at(
+    async fn read_back_job(
         &self,
         deadline: Instant,
         tenant: &TenantId,
         proposed: &AppliedProposal,
-    ) -> Result<(NamedJob, ConsistencyToken), ApiError> {
+    ) -> Result<(JobWithDestination, ConsistencyToken), ApiError> {
         let Response::Job { number, .. } = proposed.response else {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         };
         let token = proposed.token;
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             let job = jobs::job(view, Partition::for_tenant(&tenant.id), tenant.number, number)?;
-            job.map(|job| NamedJob::of(view, tenant, job)).transpose()
+            job.map(|job| JobWithDestination::resolve(view, tenant, job))
+                .transpose()
         };
-        let read = self.query_tenant_by(Freshness::AtLeast(token), deadline, tenant, query);
-        let job = read.await.map_err(applied_but)?.value.ok_or_else(removed_since)?;
+        let read = self.query_tenant_until(Freshness::AtLeast(token), deadline, tenant, query);
+        let job = read
+            .await
+            .map_err(read_back_error)?
+            .value
+            .ok_or_else(deleted_since_error)?;
         Ok((job, token))
     }
 }

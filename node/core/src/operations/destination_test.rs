@@ -32,7 +32,7 @@ use pushrail_raft::state::view::Freshness;
 use tracing::debug;
 
 use crate::issuer;
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, ObjectType};
 
 /// The maximum number of concurrent destination tests on one node. Each test holds a connection. One tenant may run at
@@ -66,7 +66,7 @@ impl TestSender {
 /// Limits tests on this node.
 pub(crate) struct DestinationTester {
     attempt_timeout: Duration,
-    places: FairShareLimiter,
+    permits: FairShareLimiter,
 }
 
 impl DestinationTester {
@@ -74,7 +74,7 @@ impl DestinationTester {
     pub(crate) fn new(attempt_timeout: Duration) -> Self {
         Self {
             attempt_timeout,
-            places: FairShareLimiter::new(TESTS_MAX),
+            permits: FairShareLimiter::new(TESTS_MAX),
         }
     }
 }
@@ -86,7 +86,7 @@ struct TestEvent<'a> {
 }
 
 /// The result of a test.
-pub(crate) struct TestResult {
+pub(crate) struct DestinationTestResult {
     /// The test event's id, as sent to the receiver.
     pub(crate) event_id: String,
     /// The request that was sent. It is `None` if the destination type cannot show its requests, or if the adapter
@@ -102,9 +102,9 @@ pub(crate) struct TestResult {
     pub(crate) token: ConsistencyToken,
 }
 
-impl Operations {
+impl ApiOperations {
     /// Tests a destination, even if it is paused or disabled. An `example` replaces the default payload.
-    pub(crate) async fn test(
+    pub(crate) async fn test_destination(
         &self,
         freshness: Freshness,
         tenant: TenantId,
@@ -112,29 +112,29 @@ impl Operations {
         event_type: Option<&EventType>,
         example: Option<Bytes>,
         sender: TestSender,
-    ) -> Result<TestResult, ApiError> {
+    ) -> Result<DestinationTestResult, ApiError> {
         let _slot = self
             .tester()
-            .places
+            .permits
             .try_acquire(tenant.as_str(), 1)
-            .ok_or_else(too_many)?;
-        let wanted = id.clone();
+            .ok_or_else(too_many_tests_error)?;
+        let destination_id = id.clone();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
-            let Some(destination) = config::destination(view, tenant, &wanted)? else {
+            let Some(destination) = config::destination(view, tenant, &destination_id)? else {
                 return Ok(None);
             };
-            let of = (Partition::for_tenant(&tenant.id), tenant.number);
+            let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
             let only_fails = attempts::has_only_transient_failures(
                 view,
-                of,
+                tenant_key,
                 destination.number,
                 FAILURES_MAX,
                 FAILING_FOR,
             )?;
-            Ok(Some((destination, of, only_fails)))
+            Ok(Some((destination, tenant_key, only_fails)))
         };
-        let answered = self.query_tenant(freshness, &tenant, query).await?;
-        let (destination, of, is_failing) = answered.value.ok_or_else(|| ApiError::NotFound {
+        let queried = self.query_tenant(freshness, &tenant, query).await?;
+        let (destination, tenant_key, is_failing) = queried.value.ok_or_else(|| ApiError::NotFound {
             object_type: ObjectType::Destination,
             id: id.to_string(),
         })?;
@@ -145,33 +145,35 @@ impl Operations {
         }
         let now = self.replica().lease().wall_now();
         let event_id = format!("{TEST_ID_PREFIX}{:032x}", rand::random::<u128>());
-        let body = example.unwrap_or_else(|| body(sender, &tenant, &destination.id, now));
-        let plain = self.unlock(&tenant, &destination)?;
+        let body = example.unwrap_or_else(|| test_payload(sender, &tenant, &destination.id, now));
+        let plain = self.decrypt_credentials(&tenant, &destination)?;
         let event = TestEvent {
             id: &event_id,
             event_type: event_type.map_or(sender.event_type(), EventType::as_str),
             body,
         };
-        let (request, reply, took) = self.sent(plain, (&tenant, of.1), event, now).await;
-        let (reply, outcome) = classified(&destination.spec, &reply)?;
+        let (request, reply, took) = self
+            .send_test_event(plain, (&tenant, tenant_key.1), event, now)
+            .await;
+        let (reply, outcome) = classify_reply(&destination.spec, &reply)?;
         if outcome == Outcome::Delivered && is_failing {
-            self.end_pauses(of, &destination);
+            self.reset_backoff(tenant_key, &destination);
         }
-        Ok(TestResult {
+        Ok(DestinationTestResult {
             event_id,
             request,
             reply,
             outcome,
             took,
-            token: answered.token,
+            token: queried.token,
         })
     }
 
     /// Makes the shard's owner stop backing off from a failing destination and send at full speed again. Any change to
     /// the destination has that effect, so this function proposes a command that replaces the credential with itself.
     /// If the command is lost, the next successful attempt also ends the backoff.
-    fn end_pauses(&self, (partition, tenant): (Partition, TenantNo), destination: &Destination) {
-        let same = RewrappedCredential {
+    fn reset_backoff(&self, (partition, tenant): (Partition, TenantNo), destination: &Destination) {
+        let no_op = RewrappedCredential {
             partition,
             tenant,
             destination: destination.number,
@@ -180,7 +182,7 @@ impl Operations {
             previous: destination.previous.clone(),
         };
         let command = Command::RewrapCredentials(RewrapCredentials {
-            credentials: vec![same],
+            credentials: vec![no_op],
         });
         let replica = self.replica().clone();
         tokio::spawn(async move {
@@ -190,7 +192,7 @@ impl Operations {
         });
     }
 
-    async fn sent(
+    async fn send_test_event(
         &self,
         (spec, previous): (DestinationSpec, Vec<Bytes>),
         (tenant, number): (&TenantId, TenantNo),
@@ -203,8 +205,9 @@ impl Operations {
         // back to a previous credential, so the test could succeed even though the receiver rejects the current
         // credential.
         let previous = if signs { previous } else { Vec::new() };
-        let of = (Partition::for_tenant(tenant), number);
-        let net = issuer::net_for(self.net(), self.replica(), &self.inner.keyring, of);
+        let tenant_key = (Partition::for_tenant(tenant), number);
+        let net =
+            issuer::net_with_tenant_identity(self.net(), self.replica(), &self.inner.keyring, tenant_key);
         let link = match registry::open_with_previous_credentials(&spec, &previous, &net) {
             Ok(link) => link,
             Err(invalid) => return (None, SendResult::for_invalid_config(&invalid), Span::ZERO),
@@ -232,30 +235,30 @@ impl Operations {
             overrides: None,
         };
         let request = link.preview_request(std::slice::from_ref(&dispatch));
-        let began = Instant::now();
-        let within: Duration = self.tester().attempt_timeout + GRACE;
+        let started_at = Instant::now();
+        let time_limit: Duration = self.tester().attempt_timeout + GRACE;
         let mut reply = SendResult::default();
         for _ in 0..TRIES_MAX {
-            reply = send(link.as_ref(), std::slice::from_ref(&dispatch), within).await;
+            reply = send(link.as_ref(), std::slice::from_ref(&dispatch), time_limit).await;
             if reply.fault != Some(SendFault::Interrupted) {
                 break;
             }
         }
-        (request, reply, Span::from_duration(began.elapsed()))
+        (request, reply, Span::from_duration(started_at.elapsed()))
     }
 }
 
-fn too_many() -> ApiError {
+fn too_many_tests_error() -> ApiError {
     ApiError::Busy {
-        with: "destination tests in progress (at most 16 for one tenant)",
+        resource: "destination tests in progress (at most 16 for one tenant)",
     }
 }
 
 /// Returns the reply for the test event, and the outcome that an attempt with this reply would have had.
-fn classified(spec: &DestinationSpec, reply: &SendResult) -> Result<(SendResult, Outcome), ApiError> {
+fn classify_reply(spec: &DestinationSpec, reply: &SendResult) -> Result<(SendResult, Outcome), ApiError> {
     if reply.fault == Some(SendFault::Interrupted) {
         return Err(ApiError::Busy {
-            with: "isolated driver processes in use",
+            resource: "isolated driver processes in use",
         });
     }
     // Some destination types report a separate result for each event.
@@ -268,7 +271,7 @@ fn classified(spec: &DestinationSpec, reply: &SendResult) -> Result<(SendResult,
 }
 
 /// Builds the test payload, which identifies the destination and the time of the test.
-fn body(sender: TestSender, tenant: &TenantId, destination: &DestinationId, now: Timestamp) -> Bytes {
+fn test_payload(sender: TestSender, tenant: &TenantId, destination: &DestinationId, now: Timestamp) -> Bytes {
     let sent = i64::try_from(now.0)
         .ok()
         .and_then(|micros| jiff::Timestamp::from_microsecond(micros).ok());

@@ -13,20 +13,20 @@ pub(crate) struct FieldError {
     /// The field's path in the request.
     pub(crate) field: String,
     /// Why the field is invalid.
-    pub(crate) why: String,
+    pub(crate) reason: String,
 }
 
 impl FieldError {
     /// Creates an error for this field.
-    pub(crate) fn new(field: &str, why: impl Into<String>) -> Self {
+    pub(crate) fn new(field: &str, reason: impl Into<String>) -> Self {
         Self {
             field: field.to_owned(),
-            why: why.into(),
+            reason: reason.into(),
         }
     }
 
     /// Creates an error for a field with an invalid id.
-    pub(crate) fn id(field: &str, invalid: &InvalidId) -> Self {
+    pub(crate) fn invalid_id(field: &str, invalid: &InvalidId) -> Self {
         Self::new(field, invalid.to_string())
     }
 }
@@ -64,7 +64,7 @@ impl ObjectType {
     }
 
     /// Parses an object type from the name that the state machine uses for it in a `Rejection`.
-    fn of(word: &str) -> Option<Self> {
+    fn parse(name: &str) -> Option<Self> {
         let all = [
             Self::Tenant,
             Self::Destination,
@@ -76,7 +76,7 @@ impl ObjectType {
             Self::Job,
             Self::ApiKey,
         ];
-        all.into_iter().find(|object_type| object_type.name() == word)
+        all.into_iter().find(|object_type| object_type.name() == name)
     }
 }
 
@@ -98,27 +98,27 @@ pub(crate) enum ApiError {
     /// The idempotency key was already used for an event with different content.
     KeyConflict { event: EventId },
     /// A limit has been reached.
-    LimitReached { what: String, limit: u64 },
+    LimitReached { resource: String, limit: u64 },
     /// The object has changed since the caller read it.
-    VersionMoved { present: u64 },
+    VersionConflict { current: u64 },
     /// The object still contains other objects, so it cannot be removed.
     NotEmpty {
         object_type: String,
         id: String,
-        holds: String,
+        contents: String,
     },
     /// The tenant is being deleted with everything in it.
     TenantDeleting { id: String },
     /// The request was already applied, and its object has since been removed.
-    Removed { what: &'static str },
+    Removed { resource: &'static str },
     /// This node cannot decrypt a credential.
-    Locked { why: String },
+    Locked { reason: String },
     /// The cluster already exists with different members.
     ClusterExists,
     /// These nodes of a new cluster are unreachable or unsuitable.
-    MembersUnfit(Vec<IneligibleMember>),
+    MembersIneligible(Vec<IneligibleMember>),
     /// A node that is being added or moved is unreachable or unsuitable.
-    MemberUnfit(Vec<IneligibleMember>),
+    MemberIneligible(Vec<IneligibleMember>),
     /// The change would leave the cluster without a live majority, because the listed members are not responding.
     QuorumAtRisk(Vec<IneligibleMember>),
     /// These members do not support the next data format, or are not responding.
@@ -126,41 +126,41 @@ pub(crate) enum ApiError {
     /// No other node can take over this node's work.
     LastInService(Vec<IneligibleMember>),
     /// The change needs a newer data format.
-    FormatNeeded { needed: u32, present: u32 },
+    FormatNeeded { needed: u32, current: u32 },
     /// A destination's field, or its value, needs a newer data format.
     FieldNeedsFormat {
         field: &'static str,
         needed: u32,
-        present: u32,
+        current: u32,
     },
     /// The cluster's OpenID Connect issuer is off.
     IssuerOff,
     /// The cluster has not been formed.
     NotFormed,
     /// No quorum, and the change was certainly not accepted.
-    NotAccepted { why: String },
+    NotAccepted { reason: String },
     /// No quorum, and the change may have been accepted.
-    Unknown { why: String },
+    Unknown { reason: String },
     /// The change was applied, but could not be read back.
-    ReadBackFailed { why: String },
+    ReadBackFailed { reason: String },
     /// The event was not accepted. It was routed several times, and each time the tenant's routes changed before it
     /// could be stored.
     RoutingUnsettled,
     /// The change was applied, but the node that delivers for the destination has not yet confirmed that it uses the
     /// new settings.
-    FencePending { why: String },
+    FencePending { reason: String },
     /// No leader confirmed the read.
-    NoLeader { why: String },
+    NoLeader { reason: String },
     /// This node's state is older than requested.
-    Behind { why: String },
-    /// This node is at capacity, or the tenant has used up its share of this node's capacity. `with` names the resource
+    Behind { reason: String },
+    /// This node is at capacity, or the tenant has used up its share of this node's capacity. `resource` names the resource
     /// whose limit was reached, such as "filters to evaluate".
-    Busy { with: &'static str },
+    Busy { resource: &'static str },
     /// This node cannot run filters and transforms at the moment. The script itself is not the cause.
-    ScriptsUnavailable { why: String },
+    ScriptsUnavailable { reason: String },
     /// The tenant publishes more than its quota allows.
     OverQuota {
-        what: &'static str,
+        resource: &'static str,
         limit: u64,
         wait: Duration,
     },
@@ -176,37 +176,37 @@ pub(crate) enum ApiError {
     /// The API key is unknown, revoked or expired.
     KeyInvalid,
     /// The caller's API key does not allow this.
-    NotAllowed { key: String, why: &'static str },
+    NotAllowed { key: String, reason: &'static str },
     /// The caller's API key is limited to one tenant, and the request is for another tenant or for several.
-    ForeignTenant { own: String },
+    ForeignTenant { own_tenant: String },
     /// This node holds no lease, so it cannot tell whether an API key was revoked.
     KeysUnconfirmed,
     /// The node is shutting down.
     Stopping,
     /// The node could not read its own state.
-    Unreadable { why: String },
+    Unreadable { reason: String },
 }
 
 impl ApiError {
     /// Creates an error for one invalid field.
-    pub(crate) fn invalid(field: &str, why: impl Into<String>) -> Self {
-        Self::Invalid(vec![FieldError::new(field, why)])
+    pub(crate) fn invalid(field: &str, reason: impl Into<String>) -> Self {
+        Self::Invalid(vec![FieldError::new(field, reason)])
     }
 
     /// Returns the underlying cause, for use in another error's message.
-    pub(crate) fn cause(self) -> String {
-        if let Self::NotAccepted { why }
-        | Self::Unknown { why }
-        | Self::FencePending { why }
-        | Self::NoLeader { why }
-        | Self::ScriptsUnavailable { why }
-        | Self::Behind { why } = self
+    pub(crate) fn into_cause(self) -> String {
+        if let Self::NotAccepted { reason }
+        | Self::Unknown { reason }
+        | Self::FencePending { reason }
+        | Self::NoLeader { reason }
+        | Self::ScriptsUnavailable { reason }
+        | Self::Behind { reason } = self
         {
-            why
-        } else if let Self::Busy { with } = self {
-            format!("this node or the tenant's share of it is at capacity: too many {with}")
-        } else if let Self::Locked { why } = self {
-            format!("this node cannot read a credential: {why}")
+            reason
+        } else if let Self::Busy { resource } = self {
+            format!("this node or the tenant's share of it is at capacity: too many {resource}")
+        } else if let Self::Locked { reason } = self {
+            format!("this node cannot read a credential: {reason}")
         } else {
             "this node could not read its own state".to_owned()
         }
@@ -214,7 +214,7 @@ impl ApiError {
 
     /// Creates the error for a command that the state machine rejected, or whose response has an unexpected type.
     /// Another version of the state machine may return an unexpected type.
-    pub(crate) fn unexpected(response: &Response) -> Self {
+    pub(crate) fn from_unexpected_response(response: &Response) -> Self {
         match response {
             Response::Rejected(rejection) => rejection.into(),
             Response::Done
@@ -229,16 +229,16 @@ impl ApiError {
             | Response::Shards(_)
             | Response::Swept { .. }
             | Response::Advanced { .. } => Self::Unknown {
-                why: "the state machine returned an unexpected response".to_owned(),
+                reason: "the state machine returned an unexpected response".to_owned(),
             },
         }
     }
 }
 
-/// Returns the error message for a limit that was reached. `what` names the limit. Its wording is stored in the
+/// Returns the error message for a limit that was reached. `resource` names the limit. Its wording is stored in the
 /// replicated state and must not change, so this function maps it to a clearer message.
-pub(super) fn describe_limit(what: &str, limit: u64) -> String {
-    let rule = match what {
+pub(super) fn describe_limit(resource: &str, limit: u64) -> String {
+    let rule = match resource {
         "destinations of a tenant" => format!("a tenant can have at most {limit} destinations"),
         "routes of a tenant" => format!("a tenant can have at most {limit} routes"),
         "running jobs" => format!("a tenant can have at most {limit} running or paused jobs"),
@@ -250,59 +250,54 @@ pub(super) fn describe_limit(what: &str, limit: u64) -> String {
             "`hold_behind_dead` can only be turned off while the destination has at most {limit} dead \
              letters; replay or discard some first"
         ),
-        _ => format!("at most {limit} {what}"),
+        _ => format!("at most {limit} {resource}"),
     };
     format!("limit reached: {rule}")
 }
 
 /// Creates the error for a change that was applied but could not be read back. This error must never tell the caller
 /// that the change was not accepted.
-pub(crate) fn applied_but(error: ApiError) -> ApiError {
-    ApiError::ReadBackFailed { why: error.cause() }
+pub(crate) fn read_back_error(error: ApiError) -> ApiError {
+    ApiError::ReadBackFailed {
+        reason: error.into_cause(),
+    }
 }
 
 impl From<&Rejection> for ApiError {
     fn from(rejection: &Rejection) -> Self {
         match rejection {
-            Rejection::NotFound { kind, id } => match ObjectType::of(kind) {
+            Rejection::NotFound { kind, id } => match ObjectType::parse(kind) {
                 Some(object_type) => Self::NotFound {
                     object_type,
                     id: id.clone(),
                 },
                 None => Self::NotAccepted {
-                    why: rejection.to_string(),
+                    reason: rejection.to_string(),
                 },
             },
-            Rejection::RemovedSince { kind, .. } => match ObjectType::of(kind) {
+            Rejection::RemovedSince { kind, .. } => match ObjectType::parse(kind) {
                 Some(object_type) => Self::Removed {
-                    what: object_type.name(),
+                    resource: object_type.name(),
                 },
                 None => Self::NotAccepted {
-                    why: rejection.to_string(),
+                    reason: rejection.to_string(),
                 },
             },
             Rejection::AlreadyExists { kind, id } => Self::AlreadyExists {
                 object_type: kind.clone(),
                 id: id.clone(),
             },
-            Rejection::LimitReached {
-                resource: what,
-                limit,
-            } => Self::LimitReached {
-                what: what.clone(),
+            Rejection::LimitReached { resource, limit } => Self::LimitReached {
+                resource: resource.clone(),
                 limit: *limit,
             },
-            Rejection::NotEmpty {
-                kind,
-                id,
-                contents: holds,
-            } => Self::NotEmpty {
+            Rejection::NotEmpty { kind, id, contents } => Self::NotEmpty {
                 object_type: kind.clone(),
                 id: id.clone(),
-                holds: with_singulars(holds),
+                contents: singularize_counts(contents),
             },
             Rejection::TenantDeleting { id } => Self::TenantDeleting { id: id.clone() },
-            Rejection::VersionMoved { current: present } => Self::VersionMoved { present: *present },
+            Rejection::VersionMoved { current } => Self::VersionConflict { current: *current },
             Rejection::AlreadyInitialised => Self::ClusterExists,
         }
     }
@@ -310,7 +305,7 @@ impl From<&Rejection> for ApiError {
 
 /// Turns "1 routes" into "1 route". The state machine cannot make this correction, because its messages are stored in
 /// the state and must not change.
-fn with_singulars(counts: &str) -> String {
+fn singularize_counts(counts: &str) -> String {
     let parts = counts.split(" and ").map(|part| match part.starts_with("1 ") {
         true => part.trim_end_matches('s'),
         false => part,
@@ -321,8 +316,8 @@ fn with_singulars(counts: &str) -> String {
 impl From<ProposeError> for ApiError {
     fn from(error: ProposeError) -> Self {
         match error {
-            ProposeError::NotAccepted { reason: why } => Self::NotAccepted { why },
-            ProposeError::Unknown { reason: why } => Self::Unknown { why },
+            ProposeError::NotAccepted { reason } => Self::NotAccepted { reason },
+            ProposeError::Unknown { reason } => Self::Unknown { reason },
         }
     }
 }
@@ -330,17 +325,17 @@ impl From<ProposeError> for ApiError {
 impl From<ReadError> for ApiError {
     fn from(error: ReadError) -> Self {
         match error {
-            ReadError::NoLeader { reason: why } => Self::NoLeader { why },
+            ReadError::NoLeader { reason } => Self::NoLeader { reason },
             ReadError::Behind { .. } => Self::Behind {
-                why: error.to_string(),
+                reason: error.to_string(),
             },
             ReadError::Fence { .. } => Self::FencePending {
-                why: error.to_string(),
+                reason: error.to_string(),
             },
             ReadError::ForeignToken => {
                 Self::invalid("consistency.at_least", "the token belongs to another cluster")
             }
-            ReadError::State(why) => Self::Unreadable { why },
+            ReadError::State(reason) => Self::Unreadable { reason },
             ReadError::Removed | ReadError::Stopped => Self::Stopping,
         }
     }
@@ -349,7 +344,7 @@ impl From<ReadError> for ApiError {
 impl From<StoreError> for ApiError {
     fn from(error: StoreError) -> Self {
         Self::Unreadable {
-            why: error.to_string(),
+            reason: error.to_string(),
         }
     }
 }

@@ -22,12 +22,12 @@ use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
-use crate::operations::Operations;
-use crate::operations::error::{ApiError, applied_but};
-use crate::operations::settings::validator::Validator;
+use crate::operations::ApiOperations;
+use crate::operations::error::{ApiError, read_back_error};
+use crate::operations::settings::validator::FieldValidator;
 
 /// A registered event type with its schema and example.
-pub(crate) type FullType = (RegisteredType, TypeDocuments);
+pub(crate) type TypeWithDocuments = (RegisteredType, TypeDocuments);
 
 /// Returns the names of the registered event types, and of the types of a tenant's newest events.
 pub(crate) fn known_types(
@@ -40,18 +40,21 @@ pub(crate) fn known_types(
 }
 
 /// Returns a registered event type with its schema and example.
-pub(crate) fn full_type(view: &dyn StoreReader, name: &EventType) -> Result<Option<FullType>, StoreError> {
+pub(crate) fn read_type_with_documents(
+    view: &dyn StoreReader,
+    name: &EventType,
+) -> Result<Option<TypeWithDocuments>, StoreError> {
     match event_types::find(view, name)? {
         Some(registered) => Ok(Some((registered, event_types::documents(view, name)?))),
         None => Ok(None),
     }
 }
 
-impl Operations {
+impl ApiOperations {
     /// Returns the payload of a test event that asks for the example of `event_type`.
     ///
     /// Invariant: examples come only from the catalogue. A published payload is never used as an example.
-    pub(crate) async fn example_of(
+    pub(crate) async fn example_payload(
         &self,
         freshness: Freshness,
         event_type: Option<&EventType>,
@@ -62,16 +65,16 @@ impl Operations {
                 "required in order to send an example event",
             ));
         };
-        let wanted = name.clone();
+        let type_name = name.clone();
         let found = self
-            .query(freshness, move |view| full_type(view, &wanted))
+            .query(freshness, move |view| read_type_with_documents(view, &type_name))
             .await?;
-        let why = match found.value {
+        let reason = match found.value {
             Some((_, documents)) if !documents.example.is_empty() => return Ok(documents.example.into()),
             Some(_) => format!("`{name}` has no example"),
             None => format!("`{name}` has no example, because it is not a registered event type"),
         };
-        Err(ApiError::invalid("event_type", why))
+        Err(ApiError::invalid("event_type", reason))
     }
 
     /// Registers an event type.
@@ -80,7 +83,7 @@ impl Operations {
         request: CreateEventTypeRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(FullType, ConsistencyToken), ApiError> {
+    ) -> Result<(TypeWithDocuments, ConsistencyToken), ApiError> {
         let request = UpdateEventTypeRequest {
             event_type: request.event_type,
             version: 0,
@@ -90,7 +93,7 @@ impl Operations {
             deprecated: Some(request.deprecated),
             request_id: request.request_id,
         };
-        self.put_event_type(Validator::default(), request, actor, deadline)
+        self.put_event_type(FieldValidator::default(), request, actor, deadline)
             .await
     }
 
@@ -100,9 +103,9 @@ impl Operations {
         request: UpdateEventTypeRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(FullType, ConsistencyToken), ApiError> {
-        let mut validator = Validator::default();
-        validator.version(request.version);
+    ) -> Result<(TypeWithDocuments, ConsistencyToken), ApiError> {
+        let mut validator = FieldValidator::default();
+        validator.require_version(request.version);
         let has_text = request.description.is_some() || request.schema.is_some() || request.example.is_some();
         if !has_text && request.deprecated.is_none() {
             validator.reject("description", "nothing to update: specify at least one field");
@@ -117,9 +120,9 @@ impl Operations {
         actor: Actor,
         deadline: Instant,
     ) -> Result<ConsistencyToken, ApiError> {
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(request.request_id);
-        let name: Option<EventType> = validator.id("event_type", &request.event_type);
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(request.request_id);
+        let name: Option<EventType> = validator.parse_id("event_type", &request.event_type);
         let command = Command::RemoveEventType(RemoveEventType {
             name: validator.finish(name)?,
             version: request.version,
@@ -132,24 +135,27 @@ impl Operations {
     /// Registers the event type if the request's version is 0, and otherwise updates it.
     async fn put_event_type(
         &self,
-        mut validator: Validator,
+        mut validator: FieldValidator,
         request: UpdateEventTypeRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(FullType, ConsistencyToken), ApiError> {
-        let request_id = validator.request_id(request.request_id);
-        let name: Option<EventType> = validator.id("event_type", &request.event_type);
+    ) -> Result<(TypeWithDocuments, ConsistencyToken), ApiError> {
+        let request_id = validator.request_id_or_new(request.request_id);
+        let name: Option<EventType> = validator.parse_id("event_type", &request.event_type);
         let mut checked = |field: &str, result: Option<Result<String, String>>| {
-            result?.map_err(|why| validator.reject(field, why)).ok()
+            result?.map_err(|reason| validator.reject(field, reason)).ok()
         };
-        let description = checked("description", request.description.map(definition::description));
+        let description = checked(
+            "description",
+            request.description.map(definition::validate_description),
+        );
         let schema = request
             .schema
-            .map(|text| definition::schema(&definition::parse(&text)?));
+            .map(|text| definition::encode_schema(&definition::parse_json(&text)?));
         let schema = checked("schema", schema);
         let example = request
             .example
-            .map(|text| definition::example(&definition::parse(&text)?));
+            .map(|text| definition::encode_example(&definition::parse_json(&text)?));
         let example = checked("example", example);
         let name = validator.finish(name)?;
         let command = Command::PutEventType(PutEventType {
@@ -163,11 +169,16 @@ impl Operations {
             actor: Some(actor),
         });
         let token = self.change_catalogue(command, deadline).await?;
-        let read = self.query_by(Freshness::AtLeast(token), deadline, move |view| {
-            full_type(view, &name)
+        let read = self.query_until(Freshness::AtLeast(token), deadline, move |view| {
+            read_type_with_documents(view, &name)
         });
-        let current = read.await.map_err(applied_but)?.value;
-        Ok((current.ok_or(ApiError::Removed { what: "event type" })?, token))
+        let current = read.await.map_err(read_back_error)?.value;
+        Ok((
+            current.ok_or(ApiError::Removed {
+                resource: "event type",
+            })?,
+            token,
+        ))
     }
 
     async fn change_catalogue(
@@ -177,7 +188,7 @@ impl Operations {
     ) -> Result<ConsistencyToken, ApiError> {
         let proposed = self.propose(command, deadline).await?;
         let Response::Done = proposed.response else {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         };
         Ok(proposed.token)
     }

@@ -12,12 +12,12 @@ use pushrail_model::response::Response;
 use tokio::time::Instant;
 
 use crate::convert;
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
 use crate::operations::parse;
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::validator::FieldValidator;
 
-impl Operations {
+impl ApiOperations {
     /// Erases an event's payload.
     pub(crate) async fn expunge_event(
         &self,
@@ -32,7 +32,7 @@ impl Operations {
         };
         let proposed = self.propose(Command::ExpungeEvent(command), deadline).await?;
         let Response::Swept { dropped, .. } = proposed.response else {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         };
         Ok(ExpungeEventResponse {
             discarded: dropped,
@@ -47,9 +47,9 @@ impl Operations {
         actor: Actor,
         deadline: Instant,
     ) -> Result<ExpungeTenantResponse, ApiError> {
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(request.request_id);
-        let tenant = validator.id("tenant", &request.tenant);
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(request.request_id);
+        let tenant = validator.parse_id("tenant", &request.tenant);
         let command = ExpungeTenant {
             tenant: validator.finish(tenant)?,
             request_id,
@@ -57,7 +57,7 @@ impl Operations {
         };
         let proposed = self.propose(Command::ExpungeTenant(command), deadline).await?;
         let Response::Advanced { .. } = proposed.response else {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         };
         Ok(ExpungeTenantResponse {
             token: proposed.token.to_string(),
@@ -71,16 +71,16 @@ impl Operations {
     ) -> Result<GetExpungeResponse, ApiError> {
         let tenant = parse::id("tenant", &request.tenant)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let answered = self
+        let queried = self
             .query(freshness, move |view| expunges::list_for_tenant(view, &tenant))
             .await?;
-        let all = &answered.value;
+        let all = &queried.value;
         Ok(GetExpungeResponse {
             started: all.first().and_then(|first| convert::moment(first.started)),
-            events: all.iter().map(|one| one.events).sum(),
-            running: all.iter().any(|one| one.ended.is_none()),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            events: all.iter().map(|expunge| expunge.events).sum(),
+            running: all.iter().any(|expunge| expunge.ended.is_none()),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 }

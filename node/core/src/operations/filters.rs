@@ -11,58 +11,58 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::convert;
 use crate::operations::error::ApiError;
-use crate::operations::log::Log;
-use crate::operations::prepare::Prepared;
-use crate::operations::routing::{Filtered, Routing};
+use crate::operations::log::ReplicatedLog;
+use crate::operations::prepare::PreparedEvent;
+use crate::operations::routing::{FilterResults, TenantRouting};
 
 /// One tenant's events: their positions in the caller's list, and each event with its filters.
-type Group = (Vec<usize>, Vec<(ScriptEvent, Vec<Arc<str>>)>);
+type TenantEvents = (Vec<usize>, Vec<(ScriptEvent, Vec<Arc<str>>)>);
 
 /// Returns the filter results for each event, in order. An error means that this node could not run them.
 pub(super) async fn evaluate(
     scripts: &ScriptRunner,
-    log: &impl Log,
-    events: &[(&Prepared, &Routing)],
+    log: &impl ReplicatedLog,
+    events: &[(&PreparedEvent, &TenantRouting)],
     are_notices: bool,
     until: Instant,
-) -> Vec<Result<Filtered, ApiError>> {
+) -> Vec<Result<FilterResults, ApiError>> {
     let now = log.now();
-    let mut results = vec![Ok(Filtered::new()); events.len()];
-    let mut groups: HashMap<&str, Group> = HashMap::new();
-    for (place, (prepared, routing)) in events.iter().enumerate() {
-        let filters = routing.filters(&prepared.event_type, are_notices);
+    let mut results = vec![Ok(FilterResults::new()); events.len()];
+    let mut groups: HashMap<&str, TenantEvents> = HashMap::new();
+    for (index, (prepared, routing)) in events.iter().enumerate() {
+        let filters = routing.filters_for_type(&prepared.event_type, are_notices);
         if !filters.is_empty() {
-            let (places, group) = groups.entry(prepared.tenant.as_str()).or_default();
-            places.push(place);
-            group.push((script_event(prepared, now), filters));
-            results[place] = Err(ApiError::Busy {
-                with: "filters to evaluate",
+            let (indexes, group) = groups.entry(prepared.tenant.as_str()).or_default();
+            indexes.push(index);
+            group.push((to_script_event(prepared, now), filters));
+            results[index] = Err(ApiError::Busy {
+                resource: "filters to evaluate",
             });
         }
     }
-    let calls = groups.into_iter().map(|(tenant, (places, group))| async move {
+    let calls = groups.into_iter().map(|(tenant, (indexes, group))| async move {
         // Tell the replica that proposals are coming, so that it waits to combine them. The script process returns
         // results a few at a time, so the events would otherwise be proposed in many small batches.
-        let _announcement = log.announce();
-        let answers = timeout_at(until, scripts.run_filters(tenant, group)).await;
-        places.into_iter().zip(answers.unwrap_or_default())
+        let _announcement = log.announce_proposal();
+        let filter_results = timeout_at(until, scripts.run_filters(tenant, group)).await;
+        indexes.into_iter().zip(filter_results.unwrap_or_default())
     });
-    for (place, answers) in join_all(calls).await.into_iter().flatten() {
-        let is_private = !events[place].1.recipients.is_empty();
-        let answers = answers.into_iter().map(|answer| match answer {
+    for (index, filter_results) in join_all(calls).await.into_iter().flatten() {
+        let is_private = !events[index].1.recipients.is_empty();
+        let filter_results = filter_results.into_iter().map(|response| match response {
             Ok(passes) => Ok(Ok(passes)),
-            Err(ScriptError::Unavailable(why)) => Err(ApiError::ScriptsUnavailable { why }),
+            Err(ScriptError::Unavailable(reason)) => Err(ApiError::ScriptsUnavailable { reason }),
             // For a private event, keep only the summary of the error, because the full message may quote the payload.
-            Err(ScriptError::Failed { summary: what, .. }) if is_private => Ok(Err(what)),
+            Err(ScriptError::Failed { summary, .. }) if is_private => Ok(Err(summary)),
             Err(error) => Ok(Err(error.to_string())),
         });
-        results[place] = answers.collect();
+        results[index] = filter_results.collect();
     }
     results
 }
 
 /// Converts an event that is not stored yet to the form that scripts receive.
-pub(super) fn script_event(prepared: &Prepared, now: Timestamp) -> ScriptEvent {
+pub(super) fn to_script_event(prepared: &PreparedEvent, now: Timestamp) -> ScriptEvent {
     ScriptEvent {
         id: String::new(),
         event_type: prepared.event_type.to_string(),

@@ -12,7 +12,7 @@ use pushrail_raft::replica::{AppliedProposal, Replica};
 use pushrail_raft::state::view::{Freshness, StateView};
 
 /// The replicated log.
-pub(crate) trait Log: Sync {
+pub(crate) trait ReplicatedLog: Sync {
     /// A view of this node's state.
     type View: StoreReader + Send;
 
@@ -23,7 +23,7 @@ pub(crate) trait Log: Sync {
     fn now(&self) -> Timestamp;
 
     /// Signals that a command is about to be proposed. The signal lasts until the returned guard is dropped.
-    fn announce(&self) -> impl Send;
+    fn announce_proposal(&self) -> impl Send;
 
     /// Proposes a command to the cluster.
     fn propose(&self, command: Command)
@@ -33,14 +33,14 @@ pub(crate) trait Log: Sync {
     fn await_applied(
         &self,
         index: LogIndex,
-        within: Duration,
+        time_limit: Duration,
     ) -> impl Future<Output = Result<(), ReadError>> + Send;
 
     /// Waits until this node has applied everything that was acknowledged before the call.
     fn catch_up(&self) -> impl Future<Output = Result<(), ReadError>> + Send;
 }
 
-impl Log for Replica {
+impl ReplicatedLog for Replica {
     type View = StateView;
 
     fn view(&self) -> StateView {
@@ -51,7 +51,7 @@ impl Log for Replica {
         self.lease().state_now()
     }
 
-    fn announce(&self) -> impl Send {
+    fn announce_proposal(&self) -> impl Send {
         Self::announce_proposal(self)
     }
 
@@ -60,8 +60,8 @@ impl Log for Replica {
         Box::pin(Self::propose(self, command)).await
     }
 
-    async fn await_applied(&self, index: LogIndex, within: Duration) -> Result<(), ReadError> {
-        Box::pin(Self::await_applied(self, index, within)).await
+    async fn await_applied(&self, index: LogIndex, time_limit: Duration) -> Result<(), ReadError> {
+        Box::pin(Self::await_applied(self, index, time_limit)).await
     }
 
     async fn catch_up(&self) -> Result<(), ReadError> {

@@ -18,35 +18,35 @@ const DECISION_BYTES: usize = 12;
 
 /// The size of a command so far.
 #[derive(Clone, Copy, Debug, Default)]
-struct Load {
+struct CommandSize {
     bytes: usize,
     deliveries: usize,
 }
 
 /// One command and the positions of its events.
 #[derive(Debug)]
-pub(crate) struct Packed {
+pub(crate) struct PackedCommand {
     /// The positions of the command's events in the caller's list, in order.
-    pub(crate) places: Vec<usize>,
+    pub(crate) indexes: Vec<usize>,
     /// The command.
     pub(crate) command: AcceptEvents,
 }
 
 /// Packs events, each with its position in the caller's list.
-pub(crate) fn pack(events: Vec<(usize, Partition, NewEvent)>) -> Vec<Packed> {
-    let mut open: BTreeMap<Partition, (Packed, Load)> = BTreeMap::new();
+pub(crate) fn pack_events(events: Vec<(usize, Partition, NewEvent)>) -> Vec<PackedCommand> {
+    let mut open: BTreeMap<Partition, (PackedCommand, CommandSize)> = BTreeMap::new();
     let mut full = Vec::new();
-    for (place, partition, event) in events {
-        let begun = open.remove(&partition);
-        let (mut packed, load) = match begun {
-            Some((packed, load)) if fits(&packed, load.with(&event)) => (packed, load),
-            begun => {
-                full.extend(begun.map(|(packed, _)| packed));
-                (empty(partition), Load::default())
+    for (index, partition, event) in events {
+        let current = open.remove(&partition);
+        let (mut packed, load) = match current {
+            Some((packed, load)) if is_within_limits(&packed, load.with_event(&event)) => (packed, load),
+            current => {
+                full.extend(current.map(|(packed, _)| packed));
+                (empty_command(partition), CommandSize::default())
             }
         };
-        let load = load.with(&event);
-        packed.places.push(place);
+        let load = load.with_event(&event);
+        packed.indexes.push(index);
         packed.command.events.push(event);
         open.insert(partition, (packed, load));
     }
@@ -54,9 +54,9 @@ pub(crate) fn pack(events: Vec<(usize, Partition, NewEvent)>) -> Vec<Packed> {
     full
 }
 
-fn empty(partition: Partition) -> Packed {
-    Packed {
-        places: Vec::new(),
+fn empty_command(partition: Partition) -> PackedCommand {
+    PackedCommand {
+        indexes: Vec::new(),
         command: AcceptEvents {
             partition,
             events: Vec::new(),
@@ -64,22 +64,22 @@ fn empty(partition: Partition) -> Packed {
     }
 }
 
-impl Load {
-    fn with(self, event: &NewEvent) -> Self {
+impl CommandSize {
+    fn with_event(self, event: &NewEvent) -> Self {
         Self {
-            bytes: self.bytes + size(event),
+            bytes: self.bytes + estimate_size(event),
             deliveries: self.deliveries + event.destinations.len(),
         }
     }
 }
 
-fn fits(packed: &Packed, load: Load) -> bool {
-    packed.places.len() < limits::COMMAND_EVENTS_MAX
+fn is_within_limits(packed: &PackedCommand, load: CommandSize) -> bool {
+    packed.indexes.len() < limits::COMMAND_EVENTS_MAX
         && load.bytes <= limits::ENTRY_BYTES_TARGET
         && load.deliveries <= limits::COMMAND_DELIVERIES_MAX
 }
 
-fn size(event: &NewEvent) -> usize {
+fn estimate_size(event: &NewEvent) -> usize {
     let key = event
         .idempotency
         .as_ref()
@@ -134,55 +134,55 @@ mod tests {
     }
 
     #[test]
-    fn a_command_holds_one_partition_in_the_callers_order() {
+    fn groups_by_partition_in_input_order() {
         let events = [5, 3, 5, 3, 5]
             .into_iter()
             .enumerate()
-            .map(|(place, number)| (place, partition(number), event(1)))
+            .map(|(index, number)| (index, partition(number), event(1)))
             .collect();
 
-        let packed = pack(events);
+        let packed = pack_events(events);
 
         let shape: Vec<(u16, Vec<usize>)> = packed
             .into_iter()
-            .map(|packed| (packed.command.partition.number(), packed.places))
+            .map(|packed| (packed.command.partition.number(), packed.indexes))
             .collect();
         assert_eq!(shape, [(3, vec![1, 3]), (5, vec![0, 2, 4])]);
     }
 
     #[test]
-    fn no_command_is_larger_than_an_entry_should_be_unless_one_event_is() {
+    fn splits_commands_at_entry_size_limit() {
         let sizes = [400_000, 400_000, 400_000, limits::PAYLOAD_BYTES_HARD_MAX, 1];
         let events = sizes
             .into_iter()
             .enumerate()
-            .map(|(place, bytes)| (place, partition(1), event(bytes)))
+            .map(|(index, bytes)| (index, partition(1), event(bytes)))
             .collect();
 
-        let packed = pack(events);
+        let packed = pack_events(events);
 
-        assert_eq!(places(packed), [vec![0, 1], vec![2], vec![3], vec![4]]);
+        assert_eq!(packed_indexes(packed), [vec![0, 1], vec![2], vec![3], vec![4]]);
     }
 
     #[test]
-    fn no_command_makes_more_deliveries_than_are_short_work_unless_one_event_does() {
+    fn splits_commands_at_delivery_limit() {
         let routes = [1500, 548, 1, 4000, 1];
         let events = routes
             .into_iter()
             .enumerate()
-            .map(|(place, routes)| {
+            .map(|(index, routes)| {
                 let mut event = event(1);
                 event.destinations = (1..=routes).map(DestinationNo).collect();
-                (place, partition(1), event)
+                (index, partition(1), event)
             })
             .collect();
 
-        let packed = pack(events);
+        let packed = pack_events(events);
 
-        assert_eq!(places(packed), [vec![0, 1], vec![2], vec![3], vec![4]]);
+        assert_eq!(packed_indexes(packed), [vec![0, 1], vec![2], vec![3], vec![4]]);
     }
 
-    fn places(packed: Vec<Packed>) -> Vec<Vec<usize>> {
-        packed.into_iter().map(|packed| packed.places).collect()
+    fn packed_indexes(packed: Vec<PackedCommand>) -> Vec<Vec<usize>> {
+        packed.into_iter().map(|packed| packed.indexes).collect()
     }
 }

@@ -12,7 +12,7 @@ pub(crate) fn freshness(consistency: Option<&v1::Consistency>) -> Result<Freshne
         Some(v1::consistency::Level::Linearizable(_)) => Ok(Freshness::Linearizable),
         Some(v1::consistency::Level::AtLeast(token)) => match token.parse() {
             Ok(token) => Ok(Freshness::AtLeast(token)),
-            Err(invalid) => Err(ApiError::Invalid(vec![FieldError::id(
+            Err(invalid) => Err(ApiError::Invalid(vec![FieldError::invalid_id(
                 "consistency.at_least",
                 &invalid,
             )])),
@@ -26,7 +26,7 @@ where
     T: std::str::FromStr<Err = pushrail_model::ids::InvalidId>,
 {
     text.parse()
-        .map_err(|invalid| ApiError::Invalid(vec![FieldError::id(field, &invalid)]))
+        .map_err(|invalid| ApiError::Invalid(vec![FieldError::invalid_id(field, &invalid)]))
 }
 
 #[cfg(test)]
@@ -34,15 +34,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_that_is_none_is_a_wrong_field() {
+    fn rejects_malformed_consistency_token() {
         let consistency = v1::Consistency {
             level: Some(v1::consistency::Level::AtLeast("x".to_owned())),
         };
 
-        let refused = freshness(Some(&consistency));
+        let rejected = freshness(Some(&consistency));
 
         assert!(
-            matches!(refused, Err(ApiError::Invalid(errors)) if errors[0].field == "consistency.at_least")
+            matches!(rejected, Err(ApiError::Invalid(errors)) if errors[0].field == "consistency.at_least")
         );
         assert_eq!(freshness(None), Ok(Freshness::Local));
     }

@@ -8,10 +8,10 @@ use pushrail_model::limits::{ROUTE_PATTERNS_BYTES_MAX, ROUTE_PATTERNS_MAX, ROUTE
 use pushrail_model::route::{Pattern, Patterns};
 use pushrail_raft::state::view::Freshness;
 
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::event_types::known_types;
-use crate::operations::routing::names_notices;
-use crate::operations::settings::validator::Validator;
+use crate::operations::routing::is_notice_pattern;
+use crate::operations::settings::validator::FieldValidator;
 
 /// The maximum number of warnings for one route.
 const WARNINGS_MAX: usize = 10;
@@ -19,28 +19,28 @@ const WARNINGS_MAX: usize = 10;
 const WILDCARDS_CHECKED_MAX: usize = 64;
 
 /// Parses a list of patterns, in which an entry may hold several patterns separated by commas. Duplicates are removed.
-pub(super) fn parse(validator: &mut Validator, field: &str, entries: &[String]) -> Option<Patterns> {
+pub(super) fn parse(validator: &mut FieldValidator, field: &str, entries: &[String]) -> Option<Patterns> {
     let texts = entries.iter().flat_map(|entry| entry.split(',')).map(str::trim);
     let texts = texts.filter(|text| !text.is_empty());
     let count = texts.clone().count();
     if count > ROUTE_PATTERNS_MAX {
-        let why = format!(
+        let reason = format!(
             "must have at most {ROUTE_PATTERNS_MAX} patterns, got {count}; use a wildcard such as `order.*`, or \
              `**` for all events"
         );
-        validator.reject(field, why);
+        validator.reject(field, reason);
         return None;
     }
     let mut patterns: Vec<Pattern> = Vec::new();
     for text in texts {
-        let pattern = validator.id(field, text)?;
+        let pattern = validator.parse_id(field, text)?;
         if !patterns.contains(&pattern) {
             patterns.push(pattern);
         }
     }
     let bytes: usize = patterns.iter().map(|pattern| pattern.as_str().len()).sum();
     let wildcards = patterns.iter().filter(|pattern| pattern.has_wildcard()).count();
-    let why = if patterns.is_empty() {
+    let reason = if patterns.is_empty() {
         "must have at least one event type, such as `order.paid`, or `**` for all events".to_owned()
     } else if bytes > ROUTE_PATTERNS_BYTES_MAX {
         format!("must be at most {ROUTE_PATTERNS_BYTES_MAX} bytes in total, got {bytes}")
@@ -49,7 +49,7 @@ pub(super) fn parse(validator: &mut Validator, field: &str, entries: &[String]) 
     } else {
         return Patterns::new(patterns);
     };
-    validator.reject(field, why);
+    validator.reject(field, reason);
     None
 }
 
@@ -58,8 +58,8 @@ pub(super) fn parse(validator: &mut Validator, field: &str, entries: &[String]) 
 ///
 /// `current` is the route's existing list if the request is an update. A client that supports only `pattern` reads the
 /// route's first pattern and writes it back. Such an update must not remove the other patterns.
-pub(super) fn requested(
-    validator: &mut Validator,
+pub(super) fn from_request(
+    validator: &mut FieldValidator,
     pattern: Option<String>,
     patterns: &[String],
     current: Option<&Patterns>,
@@ -91,23 +91,23 @@ pub(super) fn requested(
     Some(list)
 }
 
-impl Operations {
+impl ApiOperations {
     /// Builds a check from the tenant's known event types. If they cannot be read, the check uses an empty list,
     /// because a call must not fail only because its warnings are unavailable.
-    pub(crate) async fn pattern_check(&self, tenant: &TenantId) -> PatternCheck {
+    pub(crate) async fn pattern_checker(&self, tenant: &TenantId) -> PatternChecker {
         let known = self.query_tenant(Freshness::Local, tenant, known_types).await;
-        PatternCheck::new(known.map(|known| known.value).unwrap_or_default())
+        PatternChecker::new(known.map(|known| known.value).unwrap_or_default())
     }
 }
 
 /// Checks patterns against the event types that a tenant is known to have.
-pub(crate) struct PatternCheck {
+pub(crate) struct PatternChecker {
     known: BTreeSet<EventType>,
     /// For each wildcard pattern that was checked, whether it matches a known type.
     wildcards: BTreeMap<String, bool>,
 }
 
-impl PatternCheck {
+impl PatternChecker {
     pub(crate) fn new(known: impl IntoIterator<Item = EventType>) -> Self {
         Self {
             known: known.into_iter().collect(),
@@ -127,16 +127,16 @@ impl PatternCheck {
     fn warning(&mut self, pattern: &Pattern) -> Option<String> {
         if pattern.as_str() == "*" {
             let matches_all = !self.known.is_empty() && self.known.iter().all(|known| pattern.matches(known));
-            let why = "`*` matches only event types without a dot; use `**` for all events";
-            return (!matches_all).then(|| why.to_owned());
+            let reason = "`*` matches only event types without a dot; use `**` for all events";
+            return (!matches_all).then(|| reason.to_owned());
         }
         // Do not warn if the tenant has no known types to compare with yet. Do not warn about patterns for notices
         // either, because notices are not in the catalogue.
-        if self.known.is_empty() || names_notices(pattern) || self.matches_any(pattern) {
+        if self.known.is_empty() || is_notice_pattern(pattern) || self.matches_any(pattern) {
             return None;
         }
-        let advice = match self.suggestion(pattern) {
-            Some(meant) => format!("did you mean `{meant}`?"),
+        let advice = match self.suggest_alternative(pattern) {
+            Some(suggested) => format!("did you mean `{suggested}`?"),
             None => "check its spelling".to_owned(),
         };
         Some(format!("`{pattern}` matches no known event type; {advice}"))
@@ -158,7 +158,7 @@ impl PatternCheck {
     }
 
     /// Returns a wider pattern or a known type that the author may have meant.
-    fn suggestion(&self, pattern: &Pattern) -> Option<String> {
+    fn suggest_alternative(&self, pattern: &Pattern) -> Option<String> {
         let text = pattern.as_str();
         let stem = text.strip_suffix(".*").unwrap_or(text);
         // Compare only the names that are closest to the pattern in sort order, so that the cost does not grow with the
@@ -170,23 +170,25 @@ impl PatternCheck {
             return Some(format!("{stem}.**"));
         }
         let before = self.known.range(..name).rev().take(8).map(EventType::as_str);
-        let near = after.chain(before).map(|known| (difference(known, text), known));
+        let near = after
+            .chain(before)
+            .map(|known| (differing_length(known, text), known));
         let (size, nearest) = near.min().filter(|_| !pattern.has_wildcard())?;
         (size <= 2).then(|| nearest.to_owned())
     }
 }
 
 /// Returns the length of the part in which two names differ, ignoring letter case.
-fn difference(one: &str, other: &str) -> usize {
+fn differing_length(name: &str, other: &str) -> usize {
     let is_same = |(a, b): &(u8, u8)| a.eq_ignore_ascii_case(b);
-    let start = one.bytes().zip(other.bytes()).take_while(is_same).count();
-    let end = one
+    let start = name.bytes().zip(other.bytes()).take_while(is_same).count();
+    let end = name
         .bytes()
         .rev()
         .zip(other.bytes().rev())
         .take_while(is_same)
         .count();
-    one.len().max(other.len()) - (start + end).min(one.len().min(other.len()))
+    name.len().max(other.len()) - (start + end).min(name.len().min(other.len()))
 }
 
 #[cfg(test)]
@@ -194,7 +196,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn writing_back_the_first_pattern_keeps_the_list() {
+    fn resubmitting_first_pattern_keeps_list() {
         let current: Patterns = "a,b".parse().unwrap();
         for (pattern, patterns, expected) in [
             (Some("a"), &[][..], Some("a,b")),
@@ -209,10 +211,10 @@ mod tests {
             (Some(""), &[], None),
             (None, &["c", "d e"], None),
         ] {
-            let mut validator = Validator::default();
+            let mut validator = FieldValidator::default();
             let patterns: Vec<String> = patterns.iter().map(|text| (*text).to_owned()).collect();
 
-            let read = requested(
+            let read = from_request(
                 &mut validator,
                 pattern.map(str::to_owned),
                 &patterns,
@@ -225,9 +227,9 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_that_matches_no_known_type_gets_advice() {
+    fn warns_about_unmatched_pattern() {
         let known = ["order.paid", "user.address.changed", "ping"];
-        let mut check = PatternCheck::new(known.map(|name| name.parse().unwrap()));
+        let mut check = PatternChecker::new(known.map(|name| name.parse().unwrap()));
         let mut warnings = |patterns: &str| check.warnings(&patterns.parse().unwrap()).join("\n");
 
         assert_eq!(

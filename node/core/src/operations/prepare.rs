@@ -14,16 +14,16 @@ use pushrail_model::time::Timestamp;
 use xxhash_rust::xxh3::{Xxh3Builder, xxh3_128_with_seed};
 
 use crate::operations::error::FieldError;
-use crate::operations::settings::validator::too_long;
+use crate::operations::settings::validator::too_long_message;
 
 /// The default content type of an event.
 const CONTENT_TYPE_DEFAULT: &str = "application/json";
 /// The maximum number of characters of an invalid content type that the error message quotes.
-const SHOWN_MAX: usize = 64;
+const QUOTED_CHARS_MAX: usize = 64;
 
 /// An event whose fields are all valid.
 #[derive(Clone, Debug)]
-pub(crate) struct Prepared {
+pub(crate) struct PreparedEvent {
     pub(crate) tenant: TenantId,
     pub(crate) event_type: EventType,
     pub(crate) content_type: String,
@@ -35,25 +35,25 @@ pub(crate) struct Prepared {
 }
 
 /// Checks all fields and returns all errors at once, with field names as in `NewEvent`.
-pub(crate) fn prepare(
+pub(crate) fn prepare_event(
     incoming: NewEvent,
     payload_bytes_max: usize,
     hash_key: u64,
     now: Timestamp,
-) -> Result<Prepared, Vec<FieldError>> {
+) -> Result<PreparedEvent, Vec<FieldError>> {
     let mut errors = Vec::new();
-    let details = details::details(&incoming, now, &mut errors);
+    let details = details::validate_details(&incoming, now, &mut errors);
     let tenant: Option<TenantId> = match incoming.tenant.parse() {
         Ok(tenant) => Some(tenant),
         Err(invalid) => {
-            errors.push(FieldError::id("tenant", &invalid));
+            errors.push(FieldError::invalid_id("tenant", &invalid));
             None
         }
     };
     let event_type: Option<EventType> = match incoming.event_type.parse() {
         Ok(event_type) => Some(event_type),
         Err(invalid) => {
-            errors.push(FieldError::id("event_type", &invalid));
+            errors.push(FieldError::invalid_id("event_type", &invalid));
             None
         }
     };
@@ -66,8 +66,11 @@ pub(crate) fn prepare(
     // other headers.
     let visible = |byte: u8| (b' '..=b'~').contains(&byte);
     // HTTP/2 receivers reject a leading or trailing space as malformed (RFC 9113 section 8.2.1).
-    let bare = content_type.trim_matches(' ') == content_type;
-    if content_type.len() > limits::CONTENT_TYPE_BYTES_MAX || !content_type.bytes().all(visible) || !bare {
+    let is_trimmed = content_type.trim_matches(' ') == content_type;
+    if content_type.len() > limits::CONTENT_TYPE_BYTES_MAX
+        || !content_type.bytes().all(visible)
+        || !is_trimmed
+    {
         errors.push(FieldError::new(
             "content_type",
             format!(
@@ -76,7 +79,7 @@ pub(crate) fn prepare(
                 limits::CONTENT_TYPE_BYTES_MAX,
                 content_type
                     .chars()
-                    .take(SHOWN_MAX)
+                    .take(QUOTED_CHARS_MAX)
                     .collect::<String>()
                     .escape_default(),
                 content_type.len()
@@ -93,7 +96,7 @@ pub(crate) fn prepare(
     if incoming.idempotency_key.len() > limits::IDEMPOTENCY_KEY_BYTES_MAX {
         errors.push(FieldError::new(
             "idempotency_key",
-            too_long(&incoming.idempotency_key, limits::IDEMPOTENCY_KEY_BYTES_MAX),
+            too_long_message(&incoming.idempotency_key, limits::IDEMPOTENCY_KEY_BYTES_MAX),
         ));
     }
     let (Some(tenant), Some(event_type), true) = (tenant, event_type, errors.is_empty()) else {
@@ -105,7 +108,7 @@ pub(crate) fn prepare(
         content_hash: content_hash(&event_type, &content_type, &incoming.payload, &details, hash_key),
         key: incoming.idempotency_key,
     });
-    Ok(Prepared {
+    Ok(PreparedEvent {
         tenant,
         event_type,
         content_type,
@@ -157,7 +160,7 @@ mod tests {
 
     use super::*;
 
-    fn incoming(payload: &[u8]) -> NewEvent {
+    fn incoming_event(payload: &[u8]) -> NewEvent {
         NewEvent {
             tenant: "acme".to_owned(),
             event_type: "order.paid".to_owned(),
@@ -168,17 +171,17 @@ mod tests {
         }
     }
 
-    fn ready(event: NewEvent, hash_key: u64) -> Result<Prepared, Vec<FieldError>> {
-        prepare(event, 1000, hash_key, Timestamp::ZERO)
+    fn prepare_with_key(event: NewEvent, hash_key: u64) -> Result<PreparedEvent, Vec<FieldError>> {
+        prepare_event(event, 1000, hash_key, Timestamp::ZERO)
     }
 
-    fn fields(incoming: NewEvent) -> Vec<String> {
-        let errors = ready(incoming, 1).unwrap_err();
+    fn invalid_fields(incoming: NewEvent) -> Vec<String> {
+        let errors = prepare_with_key(incoming, 1).unwrap_err();
         errors.into_iter().map(|errors| errors.field).collect()
     }
 
     #[test]
-    fn every_wrong_field_is_named_at_once() {
+    fn reports_all_invalid_fields() {
         let errors = NewEvent {
             tenant: "acme inc".to_owned(),
             event_type: "a..b".to_owned(),
@@ -189,7 +192,7 @@ mod tests {
         };
 
         assert_eq!(
-            fields(errors),
+            invalid_fields(errors),
             [
                 "tenant",
                 "event_type",
@@ -201,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_payload_is_kept_the_smaller_way_and_comes_back() {
+    fn compresses_payload_only_if_smaller() {
         let text = vec![b'a'; 900];
         // These bytes have no pattern, so compression cannot shrink them.
         let noise: Vec<u8> = (0u32..900)
@@ -213,59 +216,59 @@ mod tests {
             (&noise, Encoding::Identity),
             (&vec![b'a'; 9], Encoding::Identity),
         ] {
-            let payload = ready(incoming(bytes), 1).unwrap().payload;
+            let payload = prepare_with_key(incoming_event(bytes), 1).unwrap().payload;
             assert_eq!(payload.encoding, encoding);
             assert_eq!(payload::decompress(&payload).unwrap(), bytes);
         }
     }
 
     #[test]
-    fn a_content_type_has_no_blank_at_an_end() {
+    fn rejects_padded_content_type() {
         for content_type in [" ", " text/plain", "text/plain "] {
             let blank = NewEvent {
                 content_type: content_type.to_owned(),
-                ..incoming(b"x")
+                ..incoming_event(b"x")
             };
-            assert_eq!(fields(blank), ["content_type"], "{content_type:?}");
+            assert_eq!(invalid_fields(blank), ["content_type"], "{content_type:?}");
         }
     }
 
     #[test]
-    fn same_content_is_type_content_type_and_payload() {
+    fn content_hash_covers_types_and_payload() {
         let hash = |incoming: NewEvent, hash_key| {
-            let prepared = ready(incoming, hash_key).unwrap();
+            let prepared = prepare_with_key(incoming, hash_key).unwrap();
             prepared.idempotency.unwrap().content_hash
         };
-        let first = hash(incoming(b"x"), 1);
+        let first = hash(incoming_event(b"x"), 1);
 
-        assert_eq!(hash(incoming(b"x"), 1), first);
-        assert_ne!(hash(incoming(b"y"), 1), first);
-        assert_ne!(hash(incoming(b"x"), 2), first);
+        assert_eq!(hash(incoming_event(b"x"), 1), first);
+        assert_ne!(hash(incoming_event(b"y"), 1), first);
+        assert_ne!(hash(incoming_event(b"x"), 2), first);
         let other_type = NewEvent {
             event_type: "order.pai".to_owned(),
-            ..incoming(b"x")
+            ..incoming_event(b"x")
         };
         assert_ne!(hash(other_type, 1), first);
         let attributed = NewEvent {
             attributes: [("a".to_owned(), "b".to_owned())].into(),
-            ..incoming(b"x")
+            ..incoming_event(b"x")
         };
         assert_ne!(hash(attributed, 1), first);
         let other_content_type = NewEvent {
             content_type: "text/plain".to_owned(),
-            ..incoming(b"x")
+            ..incoming_event(b"x")
         };
         assert_ne!(hash(other_content_type, 1), first);
     }
 
     #[test]
-    fn without_a_key_nothing_is_remembered() {
+    fn no_idempotency_record_without_key() {
         let unkeyed = NewEvent {
             idempotency_key: String::new(),
-            ..incoming(b"x")
+            ..incoming_event(b"x")
         };
 
-        let prepared = ready(unkeyed, 1).unwrap();
+        let prepared = prepare_with_key(unkeyed, 1).unwrap();
 
         assert_eq!(prepared.idempotency, None);
         assert_eq!(prepared.content_type, CONTENT_TYPE_DEFAULT);

@@ -19,9 +19,9 @@ use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
 use pushrail_scripts::{SOURCE_BYTES_MAX, ScriptError, ScriptEvent, ScriptKind, TransformOutput};
 
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, ObjectType};
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::validator::FieldValidator;
 use crate::operations::{parse, patterns};
 use crate::transform;
 
@@ -29,11 +29,11 @@ use crate::transform;
 /// tenant may run at most half of them.
 pub(super) const PREVIEWS_MAX: usize = 16;
 
-impl Operations {
-    fn preview_slot(&self, tenant: &TenantId) -> Result<FairSharePermit, ApiError> {
+impl ApiOperations {
+    fn reserve_preview_slot(&self, tenant: &TenantId) -> Result<FairSharePermit, ApiError> {
         let slot = self.inner.previews.try_acquire(tenant.as_str(), 1);
         slot.ok_or(ApiError::Busy {
-            with: "previews and route tests in progress (at most 8 for one tenant)",
+            resource: "previews and route tests in progress (at most 8 for one tenant)",
         })
     }
 
@@ -52,9 +52,9 @@ impl Operations {
             ScriptKind::Transform => "transform",
         };
         if kind == ScriptKind::Filter && is_literal(source) {
-            let why = "a filter that is only a string or an object would match every event; write a JavaScript \
+            let reason = "a filter that is only a string or an object would match every event; write a JavaScript \
                        condition, such as `data.total > 100`";
-            return Err(ApiError::invalid(field, why));
+            return Err(ApiError::invalid(field, reason));
         }
         let checked = self
             .inner
@@ -62,7 +62,7 @@ impl Operations {
             .check_script(tenant.as_str(), kind, source)
             .await;
         checked.map_err(|error| match error {
-            ScriptError::Unavailable(why) => ApiError::ScriptsUnavailable { why },
+            ScriptError::Unavailable(reason) => ApiError::ScriptsUnavailable { reason },
             ScriptError::Failed { .. } => ApiError::invalid(field, error.to_string()),
         })
     }
@@ -100,8 +100,8 @@ impl Operations {
     /// Tests a route against sample events.
     pub(crate) async fn test_route(&self, request: TestRouteRequest) -> Result<TestRouteResponse, ApiError> {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
-        let _slot = self.preview_slot(&tenant)?;
-        let (routes, (mut events, mut recent)) = self.routes_and_events(&tenant).await?;
+        let _slot = self.reserve_preview_slot(&tenant)?;
+        let (routes, (mut events, mut recent)) = self.read_routes_and_events(&tenant).await?;
         let saved = routes.iter().find(|route| route.id.as_str() == request.route);
         if saved.is_none() && !request.route.is_empty() {
             return Err(ApiError::NotFound {
@@ -113,10 +113,10 @@ impl Operations {
             Some(route) => route.patterns.clone(),
             None => {
                 let all = request.patterns.is_empty().then(|| "**".to_owned());
-                let mut validator = Validator::default();
-                let given =
-                    patterns::requested(&mut validator, request.pattern.or(all), &request.patterns, None);
-                validator.finish(given)?
+                let mut validator = FieldValidator::default();
+                let requested =
+                    patterns::from_request(&mut validator, request.pattern.or(all), &request.patterns, None);
+                validator.finish(requested)?
             }
         };
         let saved_filter = saved.map_or("", |route| route.filter.as_str());
@@ -124,32 +124,36 @@ impl Operations {
         self.check_changed_filter(&tenant, filter, saved_filter).await?;
         events.retain(|event| type_matches(&patterns, event));
         let sample = match request.sample {
-            Some(sample) => Some(samples::chosen(self, &tenant, sample).await?),
+            Some(sample) => Some(samples::from_request(self, &tenant, sample).await?),
             None => events.first().cloned(),
         };
 
         let route = [(&patterns, filter)];
-        let mut answer = TestRouteResponse {
+        let mut response = TestRouteResponse {
             disabled: saved.is_some_and(|route| route.disabled),
-            warnings: self.pattern_check(&tenant).await.warnings(&patterns),
+            warnings: self.pattern_checker(&tenant).await.warnings(&patterns),
             ..TestRouteResponse::default()
         };
         if let Some(sample) = sample {
             let result = self
-                .select(&tenant, &route, std::slice::from_ref(&sample))
+                .match_routes(&tenant, &route, std::slice::from_ref(&sample))
                 .await
                 .pop();
-            answer.matches = Some(matches!(result, Some(Ok(true))));
-            answer.type_matches = type_matches(&patterns, &sample);
-            answer.error = result
+            response.matches = Some(matches!(result, Some(Ok(true))));
+            response.type_matches = type_matches(&patterns, &sample);
+            response.error = result
                 .and_then(Result::err)
                 .map(|error| error.to_string())
                 .unwrap_or_default();
-            answer.event = sample.id;
+            response.event = sample.id;
         }
-        count(&mut recent, &events, self.select(&tenant, &route, &events).await);
-        answer.recent = Some(recent);
-        Ok(answer)
+        tally_results(
+            &mut recent,
+            &events,
+            self.match_routes(&tenant, &route, &events).await,
+        );
+        response.recent = Some(recent);
+        Ok(response)
     }
 
     /// Runs a transform on sample events.
@@ -158,9 +162,9 @@ impl Operations {
         request: PreviewTransformRequest,
     ) -> Result<PreviewTransformResponse, ApiError> {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
-        let _slot = self.preview_slot(&tenant)?;
-        let (routes, (mut events, mut recent)) = self.routes_and_events(&tenant).await?;
-        let mut spec = self.spec_to_try(&tenant, &request.destination).await?;
+        let _slot = self.reserve_preview_slot(&tenant)?;
+        let (routes, (mut events, mut recent)) = self.read_routes_and_events(&tenant).await?;
+        let mut spec = self.spec_for_preview(&tenant, &request.destination).await?;
         spec.transform = request.transform.unwrap_or(spec.transform);
         if spec.transform.is_empty() {
             return Err(ApiError::invalid(
@@ -170,53 +174,56 @@ impl Operations {
         }
         self.check_script(&tenant, ScriptKind::Transform, &spec.transform)
             .await?;
-        let own = routes
+        let relevant_routes = routes
             .iter()
             .filter(|route| route.destination_id.as_str() == request.destination);
-        let own: Vec<_> = own
+        let relevant_routes: Vec<_> = relevant_routes
             .map(|route| (&route.patterns, route.filter.as_str()))
             .collect();
-        if !own.is_empty() {
-            let mut selected = self.select(&tenant, &own, &events).await.into_iter();
+        if !relevant_routes.is_empty() {
+            let mut selected = self
+                .match_routes(&tenant, &relevant_routes, &events)
+                .await
+                .into_iter();
             events.retain(|_| matches!(selected.next(), Some(Ok(true))));
         }
         let sample = match request.sample {
-            Some(sample) => Some(samples::chosen(self, &tenant, sample).await?),
+            Some(sample) => Some(samples::from_request(self, &tenant, sample).await?),
             None => events.first().cloned(),
         };
 
         let run = |events| transform::run(&self.inner.scripts, tenant.as_str(), &spec, events);
-        let mut answer = PreviewTransformResponse::default();
+        let mut response = PreviewTransformResponse::default();
         if let Some(sample) = sample {
-            answer.event.clone_from(&sample.id);
+            response.event.clone_from(&sample.id);
             match run(vec![sample.clone()]).await.pop().transpose() {
                 Ok(output) => {
-                    answer.request = output
+                    response.request = output
                         .as_ref()
                         .and_then(|output| request_head(&spec, &sample, output));
-                    answer.result = output.map(result);
+                    response.result = output.map(output_to_proto);
                 }
-                Err(error) => answer.error = error.to_string(),
+                Err(error) => response.error = error.to_string(),
             }
         }
         let outputs = run(events.clone()).await.into_iter();
-        count(
+        tally_results(
             &mut recent,
             &events,
             outputs.map(|output| Ok(!output?.cancel)).collect(),
         );
-        answer.recent = Some(recent);
-        Ok(answer)
+        response.recent = Some(recent);
+        Ok(response)
     }
 
     /// Returns the tenant's routes and recent events. The read is linearizable, because a preview usually follows a
     /// change.
-    async fn routes_and_events(
+    async fn read_routes_and_events(
         &self,
         tenant: &TenantId,
     ) -> Result<(Vec<Route>, (Vec<ScriptEvent>, RecentEvents)), ApiError> {
         let query = |view: &dyn StoreReader, tenant: &Tenant| {
-            Ok((config::routes(view, tenant)?, samples::recent(view, tenant)?))
+            Ok((config::routes(view, tenant)?, samples::read_recent(view, tenant)?))
         };
         Ok(self
             .query_tenant(Freshness::Linearizable, tenant, query)
@@ -225,7 +232,11 @@ impl Operations {
     }
 
     /// Returns the settings of a saved destination, or of an example webhook if none is specified.
-    async fn spec_to_try(&self, tenant: &TenantId, destination: &str) -> Result<DestinationSpec, ApiError> {
+    async fn spec_for_preview(
+        &self,
+        tenant: &TenantId,
+        destination: &str,
+    ) -> Result<DestinationSpec, ApiError> {
         if destination.is_empty() {
             return Ok(DestinationSpec {
                 kind: transform::WEBHOOK.to_owned(),
@@ -243,7 +254,7 @@ impl Operations {
     }
 
     /// Returns, for each event, whether any of these routes selects it. A route is given as its patterns and filter.
-    async fn select(
+    async fn match_routes(
         &self,
         tenant: &TenantId,
         routes: &[(&Patterns, &str)],
@@ -254,7 +265,7 @@ impl Operations {
             .map(|(_, filter)| if filter.is_empty() { "true" } else { filter }.into())
             .collect();
         let with_filters = |event: &ScriptEvent| {
-            let own = routes
+            let relevant_routes = routes
                 .iter()
                 .zip(&sources)
                 .filter(|((patterns, _), _)| type_matches(patterns, event));
@@ -264,7 +275,7 @@ impl Operations {
                     id: String::new(),
                     ..event.clone()
                 },
-                own.map(|(_, source)| Arc::clone(source)).collect(),
+                relevant_routes.map(|(_, source)| Arc::clone(source)).collect(),
             )
         };
         let results = self
@@ -299,7 +310,7 @@ fn type_matches(patterns: &Patterns, event: &ScriptEvent) -> bool {
         .is_ok_and(|event_type| patterns.matches(&event_type))
 }
 
-fn count(recent: &mut RecentEvents, events: &[ScriptEvent], results: Vec<Result<bool, ScriptError>>) {
+fn tally_results(recent: &mut RecentEvents, events: &[ScriptEvent], results: Vec<Result<bool, ScriptError>>) {
     for (event, result) in events.iter().zip(results).rev() {
         match result {
             Ok(matches) => recent.matched += u32::from(matches),
@@ -321,7 +332,9 @@ fn request_head(
         return None;
     }
     let outline = RequestTemplate::from_settings(&spec.settings)?;
-    let overrides = transform::Request::of(output).overrides(&spec.kind).ok()?;
+    let overrides = transform::TransformedRequest::from_output(output)
+        .overrides(&spec.kind)
+        .ok()?;
     let (method, url) = outline.method_and_url(overrides.as_ref());
     let about = EventHeaderValues {
         id: &event.id,
@@ -338,7 +351,7 @@ fn request_head(
     })
 }
 
-fn result(output: TransformOutput) -> TransformResult {
+fn output_to_proto(output: TransformOutput) -> TransformResult {
     TransformResult {
         payload: output.body,
         content_type: output.content_type,

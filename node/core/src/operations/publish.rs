@@ -25,22 +25,22 @@ use tokio::time::{Instant, timeout_at};
 use crate::keyring::Keyring;
 use crate::operations::OperationLimits;
 use crate::operations::error::{ApiError, ObjectType};
-use crate::operations::log::Log;
-use crate::operations::pack::{Packed, pack};
-use crate::operations::prepare::{Prepared, prepare};
+use crate::operations::log::ReplicatedLog;
+use crate::operations::pack::{PackedCommand, pack_events};
+use crate::operations::prepare::{PreparedEvent, prepare_event};
 use crate::operations::query::check_format;
-use crate::operations::quotas::Quotas;
-use crate::operations::routing::{Filtered, Routing, RoutingTables};
+use crate::operations::quotas::QuotaChecker;
+use crate::operations::routing::{FilterResults, RoutingCache, TenantRouting};
 use crate::operations::{filters, private};
 
 /// The maximum number of times that an event is routed before publishing fails.
-const ROUNDS: usize = 3;
+const ROUTING_TRIES_MAX: usize = 3;
 /// The time limit for a publish call, including any rerouting. Callers are guaranteed a response within 5 s.
-pub(crate) const ANSWER_WITHIN: Duration = Duration::from_millis(4_900);
+pub(crate) const PUBLISH_TIMEOUT: Duration = Duration::from_millis(4_900);
 
 /// The receipt of an accepted event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Accepted {
+pub(crate) struct AcceptedEvent {
     pub(crate) event: EventId,
     pub(crate) deliveries: u32,
     pub(crate) duplicate: bool,
@@ -55,29 +55,29 @@ pub(super) const PUBLISHING_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 /// Estimates the memory that an event uses while it is being published: its payload plus a fixed amount for its other
 /// fields.
-pub(super) fn bytes(event: &v1::NewEvent) -> usize {
+pub(super) fn estimate_memory(event: &v1::NewEvent) -> usize {
     event.payload.len() + 1024
 }
 
 /// Returns how long a batch waits before it is published, so that deliveries get the CPU first. `lag` is the delay that
 /// a shortage of CPU currently adds to the start of deliveries. A single event never waits, and no batch waits so long
 /// that it could time out.
-pub(super) fn pause(lag: Duration, events: usize, until: Instant) -> Duration {
+pub(super) fn backpressure_delay(lag: Duration, events: usize, until: Instant) -> Duration {
     /// A batch of this many events waits for the full duration of `lag`. Other batches wait in proportion to their
     /// size.
-    const EVENTS: u32 = 1000;
+    const FULL_DELAY_EVENTS: u32 = 1000;
     let events = u32::try_from(events.saturating_sub(1)).unwrap_or(u32::MAX);
-    let pause = lag.saturating_mul(events) / EVENTS;
+    let pause = lag.saturating_mul(events) / FULL_DELAY_EVENTS;
     pause.min(until.saturating_duration_since(Instant::now()) / 5)
 }
 
 /// The parts of the node that publishing uses.
-pub(crate) struct Publisher<'a, L> {
+pub(crate) struct EventPublisher<'a, L> {
     pub(crate) log: &'a L,
     pub(crate) node: NodeId,
     pub(crate) limits: OperationLimits,
-    pub(crate) routing: &'a RoutingTables,
-    pub(crate) quotas: &'a Quotas,
+    pub(crate) routing: &'a RoutingCache,
+    pub(crate) quotas: &'a QuotaChecker,
     pub(crate) hash_key: &'a OnceLock<u64>,
     pub(crate) scripts: &'a ScriptRunner,
     pub(crate) keyring: &'a Keyring,
@@ -88,15 +88,15 @@ pub(crate) struct Publisher<'a, L> {
 }
 
 /// The result of each event by its position; `None` while it is pending.
-type Results = Vec<Option<Result<Accepted, ApiError>>>;
+type PublishResults = Vec<Option<Result<AcceptedEvent, ApiError>>>;
 
-impl<L: Log> Publisher<'_, L> {
+impl<L: ReplicatedLog> EventPublisher<'_, L> {
     /// Publishes events; returns one result for each, in order, no later than `until`.
     pub(crate) async fn publish(
         &self,
         events: Vec<v1::NewEvent>,
         until: Instant,
-    ) -> Vec<Result<Accepted, ApiError>> {
+    ) -> Vec<Result<AcceptedEvent, ApiError>> {
         let hash_key = match self.hash_key() {
             Ok(hash_key) => hash_key,
             Err(error) => return events.iter().map(|_| Err(error.clone())).collect(),
@@ -105,30 +105,30 @@ impl<L: Log> Publisher<'_, L> {
         // An older data format cannot store a trace context, which is no reason to reject the events.
         let can_store = || query::format(&self.log.view()).is_ok_and(|format| format >= FORMAT_V3);
         let trace = self.trace.clone().filter(|_| can_store());
-        let mut results: Results = Vec::new();
-        let mut waiting: Vec<(usize, Prepared)> = Vec::new();
-        for (place, incoming) in events.into_iter().enumerate() {
-            match prepare(incoming, self.limits.payload_bytes_max, hash_key, now) {
+        let mut results: PublishResults = Vec::new();
+        let mut waiting: Vec<(usize, PreparedEvent)> = Vec::new();
+        for (position, incoming) in events.into_iter().enumerate() {
+            match prepare_event(incoming, self.limits.payload_bytes_max, hash_key, now) {
                 Ok(mut prepared) => {
                     // Order: add the trace context after the content is hashed. A repeated publish has another span,
                     // and must still be recognized as a duplicate.
                     prepared.details.trace.clone_from(&trace);
                     results.push(None);
-                    waiting.push((place, prepared));
+                    waiting.push((position, prepared));
                 }
                 Err(errors) => results.push(Some(Err(ApiError::Invalid(errors)))),
             }
         }
-        for round in 1..=ROUNDS {
-            let Some(moved) = self.round(&waiting, &mut results, until).await else {
+        for round in 1..=ROUTING_TRIES_MAX {
+            let Some(moved) = self.route_and_propose(&waiting, &mut results, until).await else {
                 break;
             };
-            waiting.retain(|(place, _)| results.get(*place).is_some_and(Option::is_none));
-            if round == ROUNDS {
+            waiting.retain(|(position, _)| results.get(*position).is_some_and(Option::is_none));
+            if round == ROUTING_TRIES_MAX {
                 break;
             }
-            let left = until.saturating_duration_since(Instant::now());
-            if let Err(error) = self.log.await_applied(moved, left).await {
+            let remaining = until.saturating_duration_since(Instant::now());
+            if let Err(error) = self.log.await_applied(moved, remaining).await {
                 tracing::debug!(%error, "timed out waiting for a route change to be applied");
                 break;
             }
@@ -144,51 +144,51 @@ impl<L: Log> Publisher<'_, L> {
 
     /// Routes and proposes the pending events. If the state machine rejects some of them because their routes have
     /// changed in the meantime, returns the log index of the latest route change.
-    async fn round(
+    async fn route_and_propose(
         &self,
-        waiting: &[(usize, Prepared)],
-        results: &mut Results,
+        waiting: &[(usize, PreparedEvent)],
+        results: &mut PublishResults,
         until: Instant,
     ) -> Option<LogIndex> {
-        let tenants = self.tenants(waiting, until).await;
-        let (mut places, mut known) = (Vec::new(), Vec::new());
-        for (place, prepared) in waiting {
+        let tenants = self.load_tenant_routing(waiting, until).await;
+        let (mut positions, mut known) = (Vec::new(), Vec::new());
+        for (position, prepared) in waiting {
             match tenants.get(&prepared.tenant) {
                 Some(Ok(routing)) => {
-                    places.push(*place);
+                    positions.push(*position);
                     known.push((prepared, routing.as_ref()));
                 }
-                Some(Err(error)) => set(results, *place, Err(error.clone())),
-                None => set(results, *place, Err(unknown_tenant(&prepared.tenant))),
+                Some(Err(error)) => set_result(results, *position, Err(error.clone())),
+                None => set_result(results, *position, Err(unknown_tenant_error(&prepared.tenant))),
             }
         }
         let filtered = filters::evaluate(self.scripts, self.log, &known, self.are_notices, until).await;
         let mut events = Vec::with_capacity(known.len());
-        for ((place, (prepared, routing)), filtered) in places.into_iter().zip(known).zip(filtered) {
-            match filtered.and_then(|filtered| self.route(prepared, routing, filtered)) {
-                Ok(event) => events.push((place, Partition::for_tenant(&prepared.tenant), event)),
-                Err(error) => set(results, place, Err(error)),
+        for ((position, (prepared, routing)), filtered) in positions.into_iter().zip(known).zip(filtered) {
+            match filtered.and_then(|filtered| self.route_event(prepared, routing, filtered)) {
+                Ok(event) => events.push((position, Partition::for_tenant(&prepared.tenant), event)),
+                Err(error) => set_result(results, position, Err(error)),
             }
         }
-        let packed = pack(events);
+        let packed = pack_events(events);
         let proposals = packed.into_iter().map(|packed| self.propose(packed, until));
         let mut moved = None;
-        for (places, outcome) in join_all(proposals).await {
-            moved = moved.max(settle(&places, outcome, waiting, results));
+        for (positions, outcome) in join_all(proposals).await {
+            moved = moved.max(assign_results(&positions, outcome, waiting, results));
         }
         moved
     }
 
     /// Returns the routes of every tenant in `waiting`. If a tenant is unknown, this node may not have applied its
     /// creation yet, so the node catches up with the leader once and looks again.
-    async fn tenants(
+    async fn load_tenant_routing(
         &self,
-        waiting: &[(usize, Prepared)],
+        waiting: &[(usize, PreparedEvent)],
         until: Instant,
-    ) -> HashMap<TenantId, Result<Arc<Routing>, ApiError>> {
-        let mut tenants = self.look_up(waiting.iter().map(|(_, prepared)| &prepared.tenant));
+    ) -> HashMap<TenantId, Result<Arc<TenantRouting>, ApiError>> {
+        let mut tenants = self.look_up_tenants(waiting.iter().map(|(_, prepared)| &prepared.tenant));
         let missing =
-            |error: &Result<Arc<Routing>, ApiError>| matches!(error, Err(ApiError::NotFound { .. }));
+            |error: &Result<Arc<TenantRouting>, ApiError>| matches!(error, Err(ApiError::NotFound { .. }));
         let unknown: Vec<TenantId> = tenants
             .iter()
             .filter(|(_, routing)| missing(routing))
@@ -198,60 +198,69 @@ impl<L: Log> Publisher<'_, L> {
             return tenants;
         }
         let caught_up = timeout_at(until, self.log.catch_up()).await;
-        let again: HashMap<_, _> = match caught_up {
-            Ok(Ok(())) => self.look_up(unknown.iter()),
+        let retried: HashMap<_, _> = match caught_up {
+            Ok(Ok(())) => self.look_up_tenants(unknown.iter()),
             Ok(Err(error)) => {
-                let why = error.to_string();
-                let error = || Err(ApiError::NotAccepted { why: why.clone() });
+                let reason = error.to_string();
+                let error = || {
+                    Err(ApiError::NotAccepted {
+                        reason: reason.clone(),
+                    })
+                };
                 unknown.into_iter().map(|id| (id, error())).collect()
             }
             Err(_) => {
-                let why = "timed out asking the leader whether the tenant exists";
-                let error = || Err(ApiError::NotAccepted { why: why.to_owned() });
+                let reason = "timed out asking the leader whether the tenant exists";
+                let error = || {
+                    Err(ApiError::NotAccepted {
+                        reason: reason.to_owned(),
+                    })
+                };
                 unknown.into_iter().map(|id| (id, error())).collect()
             }
         };
-        tenants.extend(again);
+        tenants.extend(retried);
         tenants
     }
 
     /// Looks up the tenants and their routes. This needs no blocking thread: every event reads these rows, so they stay
     /// in memory.
-    fn look_up<'t>(
+    fn look_up_tenants<'t>(
         &self,
         tenants: impl Iterator<Item = &'t TenantId>,
-    ) -> HashMap<TenantId, Result<Arc<Routing>, ApiError>> {
+    ) -> HashMap<TenantId, Result<Arc<TenantRouting>, ApiError>> {
         let view = self.log.view();
         let mut found = HashMap::new();
         for id in tenants {
             if !found.contains_key(id) {
-                found.insert(id.clone(), self.admit(&view, id));
+                found.insert(id.clone(), self.admit_tenant(&view, id));
             }
         }
         found
     }
 
     /// Returns a tenant's routes. Fails if the tenant does not exist or has used up its quota.
-    fn admit(&self, view: &dyn StoreReader, id: &TenantId) -> Result<Arc<Routing>, ApiError> {
-        let tenant = query::config::tenant(view, id)?.ok_or_else(|| unknown_tenant(id))?;
+    fn admit_tenant(&self, view: &dyn StoreReader, id: &TenantId) -> Result<Arc<TenantRouting>, ApiError> {
+        let tenant = query::config::tenant(view, id)?.ok_or_else(|| unknown_tenant_error(id))?;
         if !self.are_notices {
             self.quotas.check(view, &tenant, self.log.now())?;
         }
-        Ok(self.routing.of_tenant(view, &tenant)?)
+        Ok(self.routing.get_for_tenant(view, &tenant)?)
     }
 
-    fn route(
+    fn route_event(
         &self,
-        prepared: &Prepared,
-        routing: &Routing,
-        filtered: Filtered,
+        prepared: &PreparedEvent,
+        routing: &TenantRouting,
+        filtered: FilterResults,
     ) -> Result<NewEvent, ApiError> {
-        let routed = routing.decide(&prepared.event_type, self.are_notices, filtered);
+        let routed = routing.route_event(&prepared.event_type, self.are_notices, filtered);
         let (payload, working_key) = if routing.recipients.is_empty() {
             (prepared.payload.clone(), None)
         } else {
             let tenant = (Partition::for_tenant(&prepared.tenant), routing.tenant);
-            let (payload, key) = private::seal(self.keyring, tenant, &routing.recipients, &prepared.plain)?;
+            let (payload, key) =
+                private::seal_payload(self.keyring, tenant, &routing.recipients, &prepared.plain)?;
             (payload, Some(key).filter(|_| !routed.destinations.is_empty()))
         };
         Ok(NewEvent {
@@ -272,21 +281,21 @@ impl<L: Log> Publisher<'_, L> {
 
     async fn propose(
         &self,
-        packed: Packed,
+        packed: PackedCommand,
         until: Instant,
     ) -> (Vec<usize>, Result<(Response, ConsistencyToken), ApiError>) {
         let command = Command::AcceptEvents(packed.command);
         if let Err(error) = check_format(&command, &self.log.view()) {
-            return (packed.places, Err(error));
+            return (packed.indexes, Err(error));
         }
         let outcome = match timeout_at(until, self.log.propose(command)).await {
             Ok(Ok(proposed)) => Ok((proposed.response, proposed.token)),
             Ok(Err(error)) => Err(error.into()),
             Err(_) => Err(ApiError::Unknown {
-                why: "timed out waiting for the leader".to_owned(),
+                reason: "timed out waiting for the leader".to_owned(),
             }),
         };
-        (packed.places, outcome)
+        (packed.indexes, outcome)
     }
 
     fn hash_key(&self) -> Result<u64, ApiError> {
@@ -300,36 +309,36 @@ impl<L: Log> Publisher<'_, L> {
 
 /// Assigns the results of one command to its events. An event that was rejected because its routes have changed stays
 /// pending. If there are such events, returns the log index of the latest route change.
-fn settle(
-    places: &[usize],
+fn assign_results(
+    positions: &[usize],
     outcome: Result<(Response, ConsistencyToken), ApiError>,
-    waiting: &[(usize, Prepared)],
-    results: &mut Results,
+    waiting: &[(usize, PreparedEvent)],
+    results: &mut PublishResults,
 ) -> Option<LogIndex> {
-    let (answers, token) = match outcome {
-        Ok((Response::Events(answers), token)) if answers.len() == places.len() => (answers, token),
+    let (responses, token) = match outcome {
+        Ok((Response::Events(responses), token)) if responses.len() == positions.len() => (responses, token),
         Ok((response, _)) => {
-            let error = ApiError::unexpected(&response);
-            places
+            let error = ApiError::from_unexpected_response(&response);
+            positions
                 .iter()
-                .for_each(|place| set(results, *place, Err(error.clone())));
+                .for_each(|position| set_result(results, *position, Err(error.clone())));
             return None;
         }
         Err(error) => {
-            places
+            positions
                 .iter()
-                .for_each(|place| set(results, *place, Err(error.clone())));
+                .for_each(|position| set_result(results, *position, Err(error.clone())));
             return None;
         }
     };
     let mut moved = None;
-    for (place, answer) in places.iter().zip(answers) {
-        let result = match answer {
+    for (position, response) in positions.iter().zip(responses) {
+        let result = match response {
             AcceptResult::Accepted {
                 event,
                 deliveries,
                 duplicate,
-            } => Ok(Accepted {
+            } => Ok(AcceptedEvent {
                 event,
                 deliveries,
                 duplicate,
@@ -341,24 +350,24 @@ fn settle(
                 continue;
             }
             AcceptResult::UnknownTenant => {
-                let prepared = waiting.iter().find(|(at, _)| at == place);
+                let prepared = waiting.iter().find(|(at, _)| at == position);
                 Err(prepared.map_or(ApiError::RoutingUnsettled, |(_, prepared)| {
-                    unknown_tenant(&prepared.tenant)
+                    unknown_tenant_error(&prepared.tenant)
                 }))
             }
         };
-        set(results, *place, result);
+        set_result(results, *position, result);
     }
     moved
 }
 
-fn set(results: &mut Results, place: usize, result: Result<Accepted, ApiError>) {
-    if let Some(at) = results.get_mut(place) {
+fn set_result(results: &mut PublishResults, position: usize, result: Result<AcceptedEvent, ApiError>) {
+    if let Some(at) = results.get_mut(position) {
         *at = Some(result);
     }
 }
 
-fn unknown_tenant(id: &TenantId) -> ApiError {
+fn unknown_tenant_error(id: &TenantId) -> ApiError {
     ApiError::NotFound {
         object_type: ObjectType::Tenant,
         id: id.to_string(),

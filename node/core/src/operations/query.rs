@@ -13,13 +13,13 @@ use pushrail_raft::error::ReadError;
 use pushrail_raft::state::view::{Freshness, QueryResult, StateView};
 use tokio::time::Instant;
 
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, ObjectType};
 
 /// How long a read may wait for the leader and for this node's state.
-const ANSWER_WITHIN: Duration = Duration::from_secs(4);
+const READ_TIMEOUT: Duration = Duration::from_secs(4);
 
-impl Operations {
+impl ApiOperations {
     /// Runs a query with the requested freshness. Fails if this node has no cluster data yet, because results from its
     /// empty state would be misleading.
     pub(crate) async fn query<T: Send + 'static>(
@@ -27,53 +27,54 @@ impl Operations {
         freshness: Freshness,
         query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<QueryResult<T>, ApiError> {
-        self.query_by(freshness, Instant::now() + ANSWER_WITHIN, query)
+        self.query_until(freshness, Instant::now() + READ_TIMEOUT, query)
             .await
     }
 
-    /// Like [`Operations::query`], but waits only until `deadline`.
-    pub(crate) async fn query_by<T: Send + 'static>(
+    /// Like [`ApiOperations::query`], but waits only until `deadline`.
+    pub(crate) async fn query_until<T: Send + 'static>(
         &self,
         freshness: Freshness,
         deadline: Instant,
         query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<QueryResult<T>, ApiError> {
-        self.query_in_turn(freshness, deadline, None, query).await
+        self.query_with_tenant_limit(freshness, deadline, None, query)
+            .await
     }
 
-    /// Like [`Operations::query_by`], but if `tenant` is given, the query first waits until that tenant is below its
+    /// Like [`ApiOperations::query_until`], but if `tenant` is given, the query first waits until that tenant is below its
     /// limit on concurrent queries.
-    async fn query_in_turn<T: Send + 'static>(
+    async fn query_with_tenant_limit<T: Send + 'static>(
         &self,
         freshness: Freshness,
         deadline: Instant,
         tenant: Option<&TenantId>,
         query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<QueryResult<T>, ApiError> {
-        let known = move |view: &dyn StoreReader| match cluster(view)? {
+        let checked_query = move |view: &dyn StoreReader| match cluster(view)? {
             Some(_) => query(view).map(Some),
             None => Ok(None),
         };
-        let answered = self.read(freshness, deadline, tenant, known).await?;
-        let value = answered.value.ok_or_else(|| self.unknown())?;
+        let queried = self.read(freshness, deadline, tenant, checked_query).await?;
+        let value = queried.value.ok_or_else(|| self.no_cluster_state_error())?;
         Ok(QueryResult {
             value,
-            token: answered.token,
-            age: answered.age,
+            token: queried.token,
+            age: queried.age,
         })
     }
 
-    fn unknown(&self) -> ApiError {
+    fn no_cluster_state_error(&self) -> ApiError {
         if self.replica().status().initialised {
             return ApiError::Behind {
-                why: "this node has not received any data from its cluster yet".to_owned(),
+                reason: "this node has not received any data from its cluster yet".to_owned(),
             };
         }
         ApiError::NotFormed
     }
 
     /// Runs a query with the requested freshness, even if the cluster has not been formed yet.
-    pub(crate) async fn query_unformed<T: Send + 'static>(
+    pub(crate) async fn query_allow_uninitialized<T: Send + 'static>(
         &self,
         freshness: Freshness,
         deadline: Instant,
@@ -90,20 +91,20 @@ impl Operations {
         query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<QueryResult<T>, ApiError> {
         let prepare = async {
-            let turn = match tenant {
-                Some(tenant) => self.inner.turns.take(tenant).await.map(Some),
+            let permit = match tenant {
+                Some(tenant) => self.inner.query_limits.acquire(tenant).await.map(Some),
                 None => Ok(None),
             };
             // Move the tenant's query permit into the closure, so that it is held until the query ends. The query keeps
             // running even if its caller is cancelled.
             move |view: &StateView| {
-                let _turn = turn?;
+                let _turn = permit?;
                 query(view).map_err(ApiError::from)
             }
         };
         let reading = self.replica().read_prepared(freshness, deadline, prepare);
-        let answered = Box::pin(reading).await;
-        let answered = answered.map_err(|error| match error {
+        let queried = Box::pin(reading).await;
+        let queried = queried.map_err(|error| match error {
             // A cluster that has not been formed has no leader. Report that cause instead of the missing leader.
             ReadError::NoLeader { .. } if !self.replica().status().initialised => ApiError::NotFormed,
             ReadError::NoLeader { .. }
@@ -115,9 +116,9 @@ impl Operations {
             | ReadError::Stopped => error.into(),
         })?;
         Ok(QueryResult {
-            value: answered.value?,
-            token: answered.token,
-            age: answered.age,
+            value: queried.value?,
+            token: queried.token,
+            age: queried.age,
         })
     }
 
@@ -129,8 +130,8 @@ impl Operations {
         id: &TenantId,
         query: impl Fn(&dyn StoreReader, &Tenant) -> Result<T, StoreError> + Clone + Send + 'static,
     ) -> Result<QueryResult<T>, ApiError> {
-        let deadline = Instant::now() + ANSWER_WITHIN;
-        self.query_tenant_by(freshness, deadline, id, query).await
+        let deadline = Instant::now() + READ_TIMEOUT;
+        self.query_tenant_until(freshness, deadline, id, query).await
     }
 
     /// Looks up one of a tenant's objects. If this node does not have it, the node catches up with the leader and looks
@@ -140,18 +141,18 @@ impl Operations {
         id: &TenantId,
         find: impl Fn(&dyn StoreReader, &Tenant) -> Result<Option<T>, StoreError> + Clone + Send + 'static,
     ) -> Result<Option<T>, ApiError> {
-        let deadline = Instant::now() + ANSWER_WITHIN;
+        let deadline = Instant::now() + READ_TIMEOUT;
         for freshness in [Freshness::Local, Freshness::Linearizable] {
-            let answered = self.query_tenant_by(freshness, deadline, id, find.clone());
-            if let Some(found) = answered.await?.value {
+            let queried = self.query_tenant_until(freshness, deadline, id, find.clone());
+            if let Some(found) = queried.await?.value {
                 return Ok(Some(found));
             }
         }
         Ok(None)
     }
 
-    /// Like [`Operations::query_tenant`], but waits only until `deadline`.
-    pub(crate) async fn query_tenant_by<T: Send + 'static>(
+    /// Like [`ApiOperations::query_tenant`], but waits only until `deadline`.
+    pub(crate) async fn query_tenant_until<T: Send + 'static>(
         &self,
         freshness: Freshness,
         deadline: Instant,
@@ -165,15 +166,15 @@ impl Operations {
                 None => Ok(None),
             }
         };
-        let mut answered = self
-            .query_in_turn(freshness, deadline, Some(id), find.clone())
+        let mut queried = self
+            .query_with_tenant_limit(freshness, deadline, Some(id), find.clone())
             .await?;
-        if answered.value.is_none() && freshness == Freshness::Local {
-            answered = self
-                .query_in_turn(Freshness::Linearizable, deadline, Some(id), find)
+        if queried.value.is_none() && freshness == Freshness::Local {
+            queried = self
+                .query_with_tenant_limit(Freshness::Linearizable, deadline, Some(id), find)
                 .await?;
         }
-        let Some(value) = answered.value else {
+        let Some(value) = queried.value else {
             return Err(ApiError::NotFound {
                 object_type: ObjectType::Tenant,
                 id: id.to_string(),
@@ -181,8 +182,8 @@ impl Operations {
         };
         Ok(QueryResult {
             value,
-            token: answered.token,
-            age: answered.age,
+            token: queried.token,
+            age: queried.age,
         })
     }
 }
@@ -196,9 +197,9 @@ pub(super) fn check_format(command: &Command, view: &dyn StoreReader) -> Result<
     if needed == FORMAT_V1 {
         return Ok(());
     }
-    let present = query::format(view)?;
-    if needed > present {
-        return Err(ApiError::FormatNeeded { needed, present });
+    let current = query::format(view)?;
+    if needed > current {
+        return Err(ApiError::FormatNeeded { needed, current });
     }
     Ok(())
 }

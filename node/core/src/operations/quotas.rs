@@ -19,17 +19,17 @@ use crate::operations::error::ApiError;
 /// in this length of time.
 const BURST: Span = Span::from_secs(1);
 /// How long a tenant's count of waiting deliveries is cached.
-const WAITING_VALID: Span = Span::from_secs(1);
+const WAITING_COUNT_TTL: Span = Span::from_secs(1);
 /// The maximum number of cached counts. The cache is cleared when it is full.
 const TENANTS_MAX: usize = 4096;
 
 /// Checks quotas. For each tenant whose quota limits its waiting deliveries, it caches the number of those deliveries.
 #[derive(Default)]
-pub(crate) struct Quotas {
+pub(crate) struct QuotaChecker {
     waiting: Mutex<HashMap<TenantId, (u64, Timestamp)>>,
 }
 
-impl Quotas {
+impl QuotaChecker {
     /// Fails if the tenant has used up its quota at `now`.
     pub(crate) fn check(
         &self,
@@ -41,7 +41,7 @@ impl Quotas {
             return Ok(());
         }
         let used = quota::recent_usage(view, tenant)?;
-        for (until, limit, what) in [
+        for (until, limit, resource) in [
             (
                 used.events_until,
                 tenant.quota.events_per_second.into(),
@@ -53,22 +53,26 @@ impl Quotas {
                 "bytes per second",
             ),
         ] {
-            let beyond = until.since(now.plus(BURST));
-            if limit > 0 && beyond > Span::ZERO {
-                let wait = beyond.as_duration();
-                return Err(ApiError::OverQuota { what, limit, wait });
+            let excess = until.since(now.plus(BURST));
+            if limit > 0 && excess > Span::ZERO {
+                let wait = excess.as_duration();
+                return Err(ApiError::OverQuota {
+                    resource,
+                    limit,
+                    wait,
+                });
             }
         }
         let limit = tenant.quota.deliveries_waiting;
         if limit > 0 {
-            let known = self.lock().get(&tenant.id).copied();
-            let waiting = match known.filter(|(_, at)| now.since(*at) < WAITING_VALID) {
+            let cached = self.lock().get(&tenant.id).copied();
+            let waiting = match cached.filter(|(_, at)| now.since(*at) < WAITING_COUNT_TTL) {
                 Some((waiting, _)) => waiting,
-                None => self.count(view, tenant, now)?,
+                None => self.refresh_waiting_count(view, tenant, now)?,
             };
             if waiting >= limit {
                 return Err(ApiError::OverQuota {
-                    what: "waiting deliveries",
+                    resource: "waiting deliveries",
                     limit,
                     wait: Duration::from_secs(1),
                 });
@@ -77,13 +81,18 @@ impl Quotas {
         Ok(())
     }
 
-    fn count(&self, view: &dyn StoreReader, tenant: &Tenant, now: Timestamp) -> Result<u64, ApiError> {
+    fn refresh_waiting_count(
+        &self,
+        view: &dyn StoreReader,
+        tenant: &Tenant,
+        now: Timestamp,
+    ) -> Result<u64, ApiError> {
         let waiting = quota::count_scheduled(view, tenant)?;
-        let mut known = self.lock();
-        if known.len() >= TENANTS_MAX {
-            known.clear();
+        let mut cached = self.lock();
+        if cached.len() >= TENANTS_MAX {
+            cached.clear();
         }
-        known.insert(tenant.id.clone(), (waiting, now));
+        cached.insert(tenant.id.clone(), (waiting, now));
         Ok(waiting)
     }
 

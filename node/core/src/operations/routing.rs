@@ -16,11 +16,11 @@ use pushrail_model::tenant::Tenant;
 const TENANTS_MAX: usize = 32_768;
 
 /// The result of each of an event's filters, or the reason why it could not be evaluated.
-pub(crate) type Filtered = Vec<Result<bool, String>>;
+pub(crate) type FilterResults = Vec<Result<bool, String>>;
 
 /// The routing of one event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Routed {
+pub(crate) struct RoutingResult {
     /// One decision for each route, in the order of the routes. Routes that do not match the event also get a decision.
     pub(crate) decisions: Vec<RoutingDecision>,
     /// The chosen destinations, each once, in the order of their routes.
@@ -31,7 +31,7 @@ pub(crate) struct Routed {
 
 /// A tenant's routes at one revision.
 #[derive(Debug)]
-pub(crate) struct Routing {
+pub(crate) struct TenantRouting {
     pub(crate) tenant: TenantNo,
     pub(crate) revision: LogIndex,
     /// The public keys to which private payloads are encrypted.
@@ -41,24 +41,29 @@ pub(crate) struct Routing {
     filters: Vec<(usize, Arc<str>)>,
 }
 
-impl Routing {
+impl TenantRouting {
     /// Routes an event of this type. A notice matches only patterns that start with [`NOTICE_PREFIX`].
-    pub(crate) fn decide(&self, event_type: &EventType, is_notice: bool, filtered: Filtered) -> Routed {
-        decide(&self.routes, event_type, is_notice, filtered)
+    pub(crate) fn route_event(
+        &self,
+        event_type: &EventType,
+        is_notice: bool,
+        filtered: FilterResults,
+    ) -> RoutingResult {
+        route_event(&self.routes, event_type, is_notice, filtered)
     }
 
-    /// Returns the filters to evaluate for an event of this type, in the order in which [`Routing::decide`] expects
+    /// Returns the filters to evaluate for an event of this type, in the order in which [`TenantRouting::route_event`] expects
     /// their results.
-    pub(crate) fn filters(&self, event_type: &EventType, is_notice: bool) -> Vec<Arc<str>> {
-        let wanted = self
+    pub(crate) fn filters_for_type(&self, event_type: &EventType, is_notice: bool) -> Vec<Arc<str>> {
+        let matching = self
             .filters
             .iter()
-            .filter(|(place, _)| type_matches(&self.routes[*place], event_type, is_notice));
-        wanted.map(|(_, source)| Arc::clone(source)).collect()
+            .filter(|(index, _)| type_matches(&self.routes[*index], event_type, is_notice));
+        matching.map(|(_, source)| Arc::clone(source)).collect()
     }
 
     /// Returns only the routes to one destination.
-    pub(crate) fn only(&self, destination: DestinationNo) -> Self {
+    pub(crate) fn for_destination(&self, destination: DestinationNo) -> Self {
         let mut routes = self.routes.clone();
         routes.retain(|route| route.destination == destination && !route.disabled);
         let filtered = routes
@@ -70,43 +75,49 @@ impl Routing {
             revision: self.revision,
             recipients: self.recipients.clone(),
             filters: filtered
-                .map(|(place, route)| (place, route.filter.as_str().into()))
+                .map(|(index, route)| (index, route.filter.as_str().into()))
                 .collect(),
             routes,
         }
     }
 
     /// Whether any route matches this type.
-    pub(crate) fn has_type(&self, event_type: &EventType, is_notice: bool) -> bool {
+    pub(crate) fn matches_type(&self, event_type: &EventType, is_notice: bool) -> bool {
         self.routes
             .iter()
             .any(|route| type_matches(route, event_type, is_notice))
     }
 
     /// Whether any route subscribes to notices.
-    pub(crate) fn wants_notices(&self) -> bool {
+    pub(crate) fn subscribes_to_notices(&self) -> bool {
         let active = self.routes.iter().filter(|route| !route.disabled);
         active
             .flat_map(|route| route.patterns.as_slice())
-            .any(names_notices)
+            .any(is_notice_pattern)
     }
 }
 
 /// Whether a pattern subscribes to notices, which are Pushrail's own events. A pattern that matches all events does not
 /// subscribe to them, because its route may have been created before notices existed.
-pub(crate) fn names_notices(pattern: &Pattern) -> bool {
+pub(crate) fn is_notice_pattern(pattern: &Pattern) -> bool {
     pattern.as_str().starts_with(NOTICE_PREFIX)
 }
 
 fn type_matches(route: &Route, event_type: &EventType, is_notice: bool) -> bool {
-    let matches = |pattern: &Pattern| (!is_notice || names_notices(pattern)) && pattern.matches(event_type);
+    let matches =
+        |pattern: &Pattern| (!is_notice || is_notice_pattern(pattern)) && pattern.matches(event_type);
     route.patterns.as_slice().iter().any(matches)
 }
 
 /// Routes an event. Each matching route selects its destination, and each destination gets only one delivery. A route
 /// whose filter failed also selects its destination, so that the failure can be recorded as a dead letter.
-fn decide(routes: &[Route], event_type: &EventType, is_notice: bool, filtered: Filtered) -> Routed {
-    let mut routed = Routed::default();
+fn route_event(
+    routes: &[Route],
+    event_type: &EventType,
+    is_notice: bool,
+    filtered: FilterResults,
+) -> RoutingResult {
+    let mut routed = RoutingResult::default();
     let (mut matched, mut chosen) = (BTreeSet::new(), BTreeSet::new());
     let mut filtered = filtered.into_iter();
     for route in routes {
@@ -124,8 +135,8 @@ fn decide(routes: &[Route], event_type: &EventType, is_notice: bool, filtered: F
             Some(Ok(false)) => DecisionReason::FilterFalse,
             Some(Ok(true)) if matched.insert(route.destination) => DecisionReason::Matched,
             Some(Ok(true)) => DecisionReason::AlreadyChosen,
-            Some(Err(why)) => {
-                routed.filter_errors.push(why);
+            Some(Err(reason)) => {
+                routed.filter_errors.push(reason);
                 DecisionReason::FilterFailed
             }
         };
@@ -142,46 +153,46 @@ fn decide(routes: &[Route], event_type: &EventType, is_notice: bool, filtered: F
 /// Caches the routes of the tenants that publish on this node. Each lookup reads the tenant's row, but rereads the
 /// routes only if they have changed.
 #[derive(Default)]
-pub(crate) struct RoutingTables {
-    tenants: Mutex<HashMap<TenantId, Arc<Routing>>>,
+pub(crate) struct RoutingCache {
+    tenants: Mutex<HashMap<TenantId, Arc<TenantRouting>>>,
 }
 
-impl RoutingTables {
+impl RoutingCache {
     /// Returns the tenant's routes in `view`; `None` if there is no such tenant.
-    pub(crate) fn of(
+    pub(crate) fn get(
         &self,
         view: &dyn StoreReader,
         id: &TenantId,
-    ) -> Result<Option<Arc<Routing>>, StoreError> {
+    ) -> Result<Option<Arc<TenantRouting>>, StoreError> {
         config::tenant(view, id)?
-            .map(|tenant| self.of_tenant(view, &tenant))
+            .map(|tenant| self.get_for_tenant(view, &tenant))
             .transpose()
     }
 
-    /// Like [`RoutingTables::of`], but for a tenant whose row has already been read from `view`.
-    pub(crate) fn of_tenant(
+    /// Like [`RoutingCache::get`], but for a tenant whose row has already been read from `view`.
+    pub(crate) fn get_for_tenant(
         &self,
         view: &dyn StoreReader,
         tenant: &Tenant,
-    ) -> Result<Arc<Routing>, StoreError> {
+    ) -> Result<Arc<TenantRouting>, StoreError> {
         let id = &tenant.id;
-        let known = self.lock().get(id).map(Arc::clone);
-        if let Some(known) = known
-            && known.tenant == tenant.number
-            && known.revision == tenant.routing_revision
+        let cached = self.lock().get(id).map(Arc::clone);
+        if let Some(cached) = cached
+            && cached.tenant == tenant.number
+            && cached.revision == tenant.routing_revision
         {
-            return Ok(known);
+            return Ok(cached);
         }
         let routes = config::routes(view, tenant)?;
         let filtered = routes
             .iter()
             .enumerate()
             .filter(|(_, route)| !route.filter.is_empty() && !route.disabled);
-        let routing = Arc::new(Routing {
+        let routing = Arc::new(TenantRouting {
             tenant: tenant.number,
             revision: tenant.routing_revision,
             filters: filtered
-                .map(|(place, route)| (place, route.filter.as_str().into()))
+                .map(|(index, route)| (index, route.filter.as_str().into()))
                 .collect(),
             routes,
             recipients: tenant.recipients.clone(),
@@ -199,7 +210,7 @@ impl RoutingTables {
         Ok(routing)
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<TenantId, Arc<Routing>>> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<TenantId, Arc<TenantRouting>>> {
         // Ignore a poisoned lock. Each entry is either complete or absent, so the map stays valid after a panic.
         self.tenants.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -228,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn every_route_decides_and_each_destination_is_chosen_once() {
+    fn evaluates_all_routes_and_dedups_destinations() {
         let routes = [
             route(1, "order.*", 7),
             route(2, "**", 7),
@@ -236,7 +247,7 @@ mod tests {
             route(4, "order.paid", 9),
         ];
 
-        let routed = decide(&routes, &"order.paid".parse().unwrap(), false, Vec::new());
+        let routed = route_event(&routes, &"order.paid".parse().unwrap(), false, Vec::new());
 
         let reasons: Vec<DecisionReason> = routed.decisions.iter().map(|decision| decision.reason).collect();
         assert_eq!(
@@ -252,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn a_notice_goes_only_where_a_route_names_it() {
+    fn notices_need_explicit_route_pattern() {
         let routes = [
             route(1, "**,pushrail.other", 7),
             route(2, "order.*,pushrail.destination.*", 8),
@@ -260,18 +271,18 @@ mod tests {
         let event_type = "pushrail.destination.failing".parse().unwrap();
 
         assert_eq!(
-            decide(&routes, &event_type, true, Vec::new()).destinations,
+            route_event(&routes, &event_type, true, Vec::new()).destinations,
             [DestinationNo(8)]
         );
         assert_eq!(
-            decide(&routes, &event_type, false, Vec::new()).destinations,
+            route_event(&routes, &event_type, false, Vec::new()).destinations,
             [DestinationNo(7), DestinationNo(8)]
         );
     }
 
     #[test]
-    fn an_event_that_no_route_wants_goes_nowhere() {
-        let routed = decide(
+    fn unmatched_event_has_no_destinations() {
+        let routed = route_event(
             &[route(1, "order.*", 7)],
             &"invoice.sent".parse().unwrap(),
             false,

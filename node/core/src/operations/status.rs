@@ -30,7 +30,7 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = 2048;
 
 /// The type of the failed call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Call {
+pub(crate) enum CallKind {
     /// The call changes nothing.
     Read,
     /// A write that is safe to repeat. Its error says whether it may have taken effect.
@@ -40,30 +40,30 @@ pub(crate) enum Call {
 }
 
 /// Converts the error of a read.
-pub(crate) fn read(error: ApiError) -> Status {
-    status(&error, Call::Read)
+pub(crate) fn from_read_error(error: ApiError) -> Status {
+    to_status(&error, CallKind::Read)
 }
 
 /// Converts the error of a write that can be repeated.
-pub(crate) fn write(error: ApiError) -> Status {
-    status(&error, Call::Write)
+pub(crate) fn from_write_error(error: ApiError) -> Status {
+    to_status(&error, CallKind::Write)
 }
 
 /// Returns a function that converts the error of a write. `key` is the write's idempotency key or request id. If it is
 /// empty, the write is not safe to repeat.
-pub(crate) fn keyed_write(key: &str) -> fn(ApiError) -> Status {
+pub(crate) fn write_error_mapper(key: &str) -> fn(ApiError) -> Status {
     if key.is_empty() {
-        |error| status(&error, Call::UnkeyedWrite)
+        |error| to_status(&error, CallKind::UnkeyedWrite)
     } else {
-        write
+        from_write_error
     }
 }
 
-fn status(error: &ApiError, call: Call) -> Status {
-    let reason = reason(error);
+fn to_status(error: &ApiError, call: CallKind) -> Status {
+    let reason = error_reason(error);
     let mut metadata: HashMap<String, String> = HashMap::new();
-    let mut may_double = false;
-    if call != Call::Read {
+    let mut may_duplicate = false;
+    if call != CallKind::Read {
         let accepted = match error {
             // An earlier copy of this request was accepted, and the object that it created has since been deleted.
             ApiError::Removed { .. } => None,
@@ -78,13 +78,13 @@ fn status(error: &ApiError, call: Call) -> Status {
             | ApiError::AlreadyExists { .. }
             | ApiError::KeyConflict { .. }
             | ApiError::LimitReached { .. }
-            | ApiError::VersionMoved { .. }
+            | ApiError::VersionConflict { .. }
             | ApiError::NotEmpty { .. }
             | ApiError::TenantDeleting { .. }
             | ApiError::Locked { .. }
             | ApiError::ClusterExists
-            | ApiError::MembersUnfit(_)
-            | ApiError::MemberUnfit(_)
+            | ApiError::MembersIneligible(_)
+            | ApiError::MemberIneligible(_)
             | ApiError::QuorumAtRisk(_)
             | ApiError::MembersOutdated(_)
             | ApiError::LastInService(_)
@@ -112,19 +112,22 @@ fn status(error: &ApiError, call: Call) -> Status {
         };
         if let Some(accepted) = accepted {
             metadata.insert(failure::ACCEPTED.to_owned(), accepted.as_str().to_owned());
-            may_double = call == Call::UnkeyedWrite && accepted == Accepted::Unknown;
+            may_duplicate = call == CallKind::UnkeyedWrite && accepted == Accepted::Unknown;
         }
     }
     let mut details = ErrorDetails::new();
     // Omit the error details if a retry could apply the call twice. The only detail of these errors is `RetryInfo`, and
     // generic clients retry whenever they see it, regardless of the error's `accepted` field.
-    if !may_double {
+    if !may_duplicate {
         add_details(error, &mut details, &mut metadata);
     }
     details.set_error_info(reason.name, failure::DOMAIN, metadata);
-    let mut status =
-        Status::with_error_details(reason.code, clip(&message(error), MESSAGE_BYTES_MAX), details);
-    if may_double {
+    let mut status = Status::with_error_details(
+        reason.code,
+        truncate_middle(&error_message(error), MESSAGE_BYTES_MAX),
+        details,
+    );
+    if may_duplicate {
         let stop = MetadataValue::from_static("-1");
         status.metadata_mut().insert(RETRY_PUSHBACK, stop);
     }
@@ -132,7 +135,7 @@ fn status(error: &ApiError, call: Call) -> Status {
 }
 
 /// Returns the stable reason of an error.
-pub(crate) fn reason(error: &ApiError) -> Reason {
+pub(crate) fn error_reason(error: &ApiError) -> Reason {
     match error {
         ApiError::Invalid(_) => reasons::FIELD_INVALID,
         ApiError::RequestTooLarge { .. } => reasons::REQUEST_TOO_LARGE,
@@ -153,13 +156,13 @@ pub(crate) fn reason(error: &ApiError) -> Reason {
         ApiError::AlreadyExists { .. } => reasons::ALREADY_EXISTS,
         ApiError::KeyConflict { .. } => reasons::IDEMPOTENCY_KEY_CONFLICT,
         ApiError::LimitReached { .. } => reasons::LIMIT_REACHED,
-        ApiError::VersionMoved { .. } => reasons::VERSION_MOVED,
+        ApiError::VersionConflict { .. } => reasons::VERSION_MOVED,
         ApiError::NotEmpty { .. } => reasons::NOT_EMPTY,
         ApiError::TenantDeleting { .. } => reasons::TENANT_DELETING,
         ApiError::Removed { .. } => reasons::REMOVED_SINCE,
         ApiError::Locked { .. } => reasons::CREDENTIAL_LOCKED,
         ApiError::ClusterExists => reasons::CLUSTER_EXISTS,
-        ApiError::MembersUnfit(_) | ApiError::MemberUnfit(_) => reasons::MEMBERS_UNFIT,
+        ApiError::MembersIneligible(_) | ApiError::MemberIneligible(_) => reasons::MEMBERS_UNFIT,
         ApiError::QuorumAtRisk(_) => reasons::QUORUM_AT_RISK,
         ApiError::MembersOutdated(_) => reasons::MEMBERS_OUTDATED,
         ApiError::LastInService(_) => reasons::LAST_NODE_IN_SERVICE,
@@ -187,7 +190,7 @@ pub(crate) fn reason(error: &ApiError) -> Reason {
 
 /// Shortens a string to about `bytes_max` bytes by removing its middle. The end is kept because an error message often
 /// ends with the limit that was exceeded.
-pub(crate) fn clip(text: &str, bytes_max: usize) -> String {
+pub(crate) fn truncate_middle(text: &str, bytes_max: usize) -> String {
     if text.len() <= bytes_max {
         return text.to_owned();
     }
@@ -196,15 +199,15 @@ pub(crate) fn clip(text: &str, bytes_max: usize) -> String {
     format!("{start}…{end}")
 }
 
-fn each(unfit: &[IneligibleMember]) -> String {
-    let each: Vec<String> = unfit.iter().map(ToString::to_string).collect();
-    each.join("; ")
+fn join_members(members: &[IneligibleMember]) -> String {
+    let descriptions: Vec<String> = members.iter().map(ToString::to_string).collect();
+    descriptions.join("; ")
 }
 
-fn message(error: &ApiError) -> String {
+fn error_message(error: &ApiError) -> String {
     match error {
         ApiError::Invalid(errors) => match errors.as_slice() {
-            [one] => format!("{}: {}", one.field, one.why),
+            [item] => format!("{}: {}", item.field, item.reason),
             many if many.len() > VIOLATIONS_MAX => {
                 format!(
                     "{} fields are invalid; the first {VIOLATIONS_MAX} are listed",
@@ -235,36 +238,36 @@ fn message(error: &ApiError) -> String {
         ApiError::KeyConflict { event } => {
             format!("the idempotency key was already used with different content, for event {event}")
         }
-        ApiError::LimitReached { what, limit } => describe_limit(what, *limit),
-        ApiError::VersionMoved { present } => {
-            format!("version mismatch: the object is now at version {present}")
+        ApiError::LimitReached { resource, limit } => describe_limit(resource, *limit),
+        ApiError::VersionConflict { current } => {
+            format!("version mismatch: the object is now at version {current}")
         }
         ApiError::NotEmpty {
             object_type,
             id,
-            holds,
+            contents,
         } => {
-            format!("{object_type} `{id}` still has {holds}: remove them first, or delete it with `cascade`")
+            format!("{object_type} `{id}` still has {contents}: remove them first, or delete it with `cascade`")
         }
         ApiError::TenantDeleting { id } => format!("tenant `{id}` is being deleted"),
-        ApiError::Removed { what } => {
-            format!("this request was already applied, but the {what} has since been deleted")
+        ApiError::Removed { resource } => {
+            format!("this request was already applied, but the {resource} has since been deleted")
         }
-        ApiError::Locked { why } => format!("this node cannot read a credential: {why}"),
+        ApiError::Locked { reason } => format!("this node cannot read a credential: {reason}"),
         ApiError::ClusterExists => "the cluster has already been formed with different members".to_owned(),
-        ApiError::MembersUnfit(unfit) => format!("the cluster was not formed: {}", each(unfit)),
-        ApiError::MemberUnfit(unfit) => format!("nothing was changed: {}", each(unfit)),
-        ApiError::QuorumAtRisk(silent) => format!(
+        ApiError::MembersIneligible(members) => format!("the cluster was not formed: {}", join_members(members)),
+        ApiError::MemberIneligible(members) => format!("nothing was changed: {}", join_members(members)),
+        ApiError::QuorumAtRisk(unresponsive) => format!(
             "nothing was changed: the cluster would no longer have a reachable majority after this change; {}",
-            each(silent)
+            join_members(unresponsive)
         ),
-        ApiError::MembersOutdated(unfit) => format!("the data format was not raised: {}", each(unfit)),
-        ApiError::LastInService(unfit) if unfit.is_empty() => {
+        ApiError::MembersOutdated(members) => format!("the data format was not raised: {}", join_members(members)),
+        ApiError::LastInService(members) if members.is_empty() => {
             "no other node could take over: this is the cluster's only node".to_owned()
         }
-        ApiError::LastInService(unfit) => format!("no other node could take over: {}", each(unfit)),
-        ApiError::FormatNeeded { needed, present } => format!(
-            "this request needs data format {needed}, but the cluster has format {present}. Features that need \
+        ApiError::LastInService(members) => format!("no other node could take over: {}", join_members(members)),
+        ApiError::FormatNeeded { needed, current } => format!(
+            "this request needs data format {needed}, but the cluster has format {current}. Features that need \
              a newer format include membership changes; state verification; destination types other than \
              webhook; following attempts; and ids that are longer than 64 characters or contain characters \
              other than a-z, 0-9 and -"
@@ -272,10 +275,10 @@ fn message(error: &ApiError) -> String {
         ApiError::FieldNeedsFormat {
             field,
             needed,
-            present,
+            current,
         } => format!(
             "{field}: this value needs data format {needed}, because older nodes would reject it; the cluster has \
-             format {present}"
+             format {current}"
         ),
         ApiError::IssuerOff => "the OpenID Connect issuer is off, because it has no public URL".to_owned(),
         ApiError::NotFormed => {
@@ -283,40 +286,40 @@ fn message(error: &ApiError) -> String {
              to it"
                 .to_owned()
         }
-        ApiError::NotAccepted { why } => {
+        ApiError::NotAccepted { reason } => {
             format!(
                 "not accepted by a majority of the nodes ({})",
-                without_verdicts(why)
+                strip_outcome_prefixes(reason)
             )
         }
-        ApiError::Unknown { why } => format!(
+        ApiError::Unknown { reason } => format!(
             "a majority of the nodes did not respond in time, so it is unknown whether this was accepted \
              ({})",
-            without_verdicts(why)
+            strip_outcome_prefixes(reason)
         ),
-        ApiError::ReadBackFailed { why } => format!(
+        ApiError::ReadBackFailed { reason } => format!(
             "the change was accepted and applied, but could not be read back ({})",
-            without_verdicts(why)
+            strip_outcome_prefixes(reason)
         ),
         ApiError::RoutingUnsettled => {
             "not accepted: the tenant's routes kept changing while the event was being published".to_owned()
         }
-        ApiError::FencePending { why } => {
-            format!("the change was saved, but not every affected node has confirmed it yet: {why}")
+        ApiError::FencePending { reason } => {
+            format!("the change was saved, but not every affected node has confirmed it yet: {reason}")
         }
-        ApiError::NoLeader { why } => {
+        ApiError::NoLeader { reason } => {
             format!(
                 "cannot reach a majority of the nodes to confirm the read ({})",
-                without_verdicts(why)
+                strip_outcome_prefixes(reason)
             )
         }
-        ApiError::Behind { why } => why.clone(),
-        ApiError::ScriptsUnavailable { why } => format!("this node cannot run scripts right now: {why}"),
-        ApiError::Busy { with } => {
-            format!("this node or the tenant's share of it is at capacity: too many {with}")
+        ApiError::Behind { reason } => reason.clone(),
+        ApiError::ScriptsUnavailable { reason } => format!("this node cannot run scripts right now: {reason}"),
+        ApiError::Busy { resource } => {
+            format!("this node or the tenant's share of it is at capacity: too many {resource}")
         }
-        ApiError::OverQuota { what, limit, .. } => {
-            format!("the tenant has reached its quota of {limit} {what}")
+        ApiError::OverQuota { resource, limit, .. } => {
+            format!("the tenant has reached its quota of {limit} {resource}")
         }
         ApiError::DiskReserve => {
             "not accepted: too many nodes are low on disk space; a majority of the nodes must have more free \
@@ -333,9 +336,9 @@ fn message(error: &ApiError) -> String {
         }
         ApiError::KeyRequired => "an API key is required: send it as `authorization: Bearer …`".to_owned(),
         ApiError::KeyInvalid => "the API key is invalid; it may have been revoked or have expired".to_owned(),
-        ApiError::NotAllowed { key, why } => format!("the API key `{key}` {why}"),
-        ApiError::ForeignTenant { own } => {
-            format!("this API key is limited to the tenant `{own}`, and the request must specify that tenant")
+        ApiError::NotAllowed { key, reason } => format!("the API key `{key}` {reason}"),
+        ApiError::ForeignTenant { own_tenant } => {
+            format!("this API key is limited to the tenant `{own_tenant}`, and the request must specify that tenant")
         }
         ApiError::KeysUnconfirmed => {
             "this node has no connection to the leader, so it cannot check whether the API key was revoked"
@@ -350,22 +353,22 @@ fn message(error: &ApiError) -> String {
 
 /// Removes prefixes such as *not accepted* from the text of an underlying error. Such a prefix describes only one step
 /// of the operation, and could contradict the full message.
-fn without_verdicts(why: &str) -> String {
+fn strip_outcome_prefixes(reason: &str) -> String {
     [
         "not accepted: ",
         "it is unknown whether the command was accepted: ",
     ]
     .iter()
-    .fold(why.to_owned(), |why, verdict| why.replace(verdict, ""))
+    .fold(reason.to_owned(), |reason, verdict| reason.replace(verdict, ""))
 }
 
 fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut HashMap<String, String>) {
     match error {
         ApiError::Invalid(errors) => {
-            for one in errors.iter().take(VIOLATIONS_MAX) {
+            for item in errors.iter().take(VIOLATIONS_MAX) {
                 details.add_bad_request_violation(
-                    clip(&one.field, FIELD_BYTES_MAX),
-                    clip(&one.why, TEXT_BYTES_MAX),
+                    truncate_middle(&item.field, FIELD_BYTES_MAX),
+                    truncate_middle(&item.reason, TEXT_BYTES_MAX),
                 );
             }
         }
@@ -374,7 +377,12 @@ fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut Hash
                 .add_bad_request_violation("page_token", "invalid, or belongs to a different list or filter");
         }
         ApiError::NotFound { object_type, id } => {
-            details.set_resource_info(object_type.name(), clip(id, FIELD_BYTES_MAX), "", "not found");
+            details.set_resource_info(
+                object_type.name(),
+                truncate_middle(id, FIELD_BYTES_MAX),
+                "",
+                "not found",
+            );
         }
         ApiError::AlreadyExists { object_type, id } => {
             details.set_resource_info(object_type, id, "", "already exists");
@@ -383,36 +391,40 @@ fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut Hash
             details.set_resource_info("event", event.to_string(), "", "holds the idempotency key");
             metadata.insert("event".to_owned(), event.to_string());
         }
-        ApiError::LimitReached { what, limit } => {
-            details.add_quota_failure_violation(what, format!("at most {limit}"));
+        ApiError::LimitReached { resource, limit } => {
+            details.add_quota_failure_violation(resource, format!("at most {limit}"));
             metadata.insert("limit".to_owned(), limit.to_string());
         }
         ApiError::NotEmpty {
             object_type,
             id,
-            holds,
+            contents,
         } => {
             let subject = format!("{object_type}/{id}");
-            details.add_precondition_failure_violation(reasons::NOT_EMPTY.name, subject, holds);
+            details.add_precondition_failure_violation(reasons::NOT_EMPTY.name, subject, contents);
         }
-        ApiError::OverQuota { what, limit, wait } => {
-            details.add_quota_failure_violation(*what, format!("at most {limit}"));
+        ApiError::OverQuota {
+            resource,
+            limit,
+            wait,
+        } => {
+            details.add_quota_failure_violation(*resource, format!("at most {limit}"));
             details.set_retry_info(Some(*wait));
         }
         ApiError::DiskReserve => {
             details.set_retry_info(Some(RETRY_DISK));
         }
-        ApiError::VersionMoved { present } => {
-            metadata.insert("version".to_owned(), present.to_string());
+        ApiError::VersionConflict { current } => {
+            metadata.insert("version".to_owned(), current.to_string());
         }
-        ApiError::MembersUnfit(unfit)
-        | ApiError::MemberUnfit(unfit)
-        | ApiError::QuorumAtRisk(unfit)
-        | ApiError::MembersOutdated(unfit)
-        | ApiError::LastInService(unfit) => {
-            let violations = unfit.iter().map(|one| {
-                let member = format!("node {} at {}", one.node, one.address);
-                PreconditionViolation::new("MEMBER", member, &one.reason)
+        ApiError::MembersIneligible(members)
+        | ApiError::MemberIneligible(members)
+        | ApiError::QuorumAtRisk(members)
+        | ApiError::MembersOutdated(members)
+        | ApiError::LastInService(members) => {
+            let violations = members.iter().map(|item| {
+                let member = format!("node {} at {}", item.node, item.address);
+                PreconditionViolation::new("MEMBER", member, &item.reason)
             });
             details.set_precondition_failure(violations.collect::<Vec<_>>());
         }
@@ -434,7 +446,9 @@ fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut Hash
             details.set_retry_info(Some(RETRY_SOON));
         }
         // The details of this node's failure are logged, and are not returned to the caller.
-        ApiError::Unreadable { why } => tracing::error!(error = %why, "failed to read this node's state"),
+        ApiError::Unreadable { reason } => {
+            tracing::error!(error = %reason, "failed to read this node's state")
+        }
         ApiError::FormatNeeded { needed, .. } | ApiError::FieldNeedsFormat { needed, .. } => {
             metadata.insert("format".to_owned(), needed.to_string());
         }

@@ -21,7 +21,7 @@ pub const FAILED: u8 = 1;
 /// that they refer to.
 pub(crate) const MISCONFIGURED: u8 = 2;
 
-pub(super) fn code(cause: FailureCause) -> u8 {
+pub(super) fn code_for(cause: FailureCause) -> u8 {
     match cause {
         FailureCause::Disk => DISK,
         FailureCause::Damage | FailureCause::Diverged | FailureCause::Outdated => DAMAGE,
@@ -34,13 +34,13 @@ pub(super) fn code(cause: FailureCause) -> u8 {
 /// Flushes the process log and exits immediately. A normal exit would run the store's C++ destructors while the store's
 /// threads are still running. The process would then abort, and a supervisor would see a signal instead of the exit
 /// code.
-pub fn end(code: u8) -> ! {
+pub fn flush_and_exit(code: u8) -> ! {
     telemetry::flush();
     signal_hook::low_level::exit(code.into())
 }
 
 /// Returns the message for the process log, including what the operator should do.
-pub(super) fn message(cause: FailureCause) -> String {
+pub(super) fn message_for(cause: FailureCause) -> String {
     match cause {
         FailureCause::Disk => {
             "disk failure, exiting; check the disk before you restart this node"

@@ -15,13 +15,13 @@ use tonic::service::Routes;
 use super::ServeError;
 
 /// A running server.
-pub(super) struct Listener {
+pub(super) struct PortServer {
     pub(super) address: SocketAddr,
     stop: CancellationToken,
     pub(super) task: JoinHandle<()>,
 }
 
-impl Listener {
+impl PortServer {
     /// Serves a port for clients.
     pub(super) fn start(
         port: PortKind,
@@ -49,12 +49,12 @@ impl Listener {
 }
 
 /// Binds the listen address that a configuration key specifies.
-pub(super) async fn listen(
+pub(super) async fn bind(
     key: &'static str,
     address: SocketAddr,
 ) -> Result<(TcpListener, SocketAddr), ServeError> {
-    let refused = |source| ServeError::Listen { key, address, source };
-    let listener = TcpListener::bind(address).await.map_err(refused)?;
-    let bound = listener.local_addr().map_err(refused)?;
+    let rejected = |source| ServeError::Listen { key, address, source };
+    let listener = TcpListener::bind(address).await.map_err(rejected)?;
+    let bound = listener.local_addr().map_err(rejected)?;
     Ok((listener, bound))
 }

@@ -6,7 +6,7 @@ use tracing::warn;
 
 /// The number of open files that a busy node needs: 1,024 for the state, plus connections to receivers, clients and
 /// peers.
-const WANTED: u64 = 8192;
+const OPEN_FILES_RECOMMENDED: u64 = 8192;
 
 /// Raises the limit as far as possible, and warns if that is not enough.
 pub fn raise_limit() {
@@ -22,10 +22,10 @@ pub fn raise_limit() {
     }
     // `None` means no limit.
     let limit = getrlimit(Resource::Nofile).current;
-    if let Some(limit) = limit.filter(|limit| *limit < WANTED) {
+    if let Some(limit) = limit.filter(|limit| *limit < OPEN_FILES_RECOMMENDED) {
         warn!(
             limit,
-            wanted = WANTED,
+            wanted = OPEN_FILES_RECOMMENDED,
             "the open file limit is low; raise it with `ulimit -n` or systemd's LimitNOFILE; otherwise \
              connections can fail under load, and the node exits if it cannot open a data file"
         );
@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_limit_is_raised_as_far_as_it_goes() {
+    fn raises_soft_limit_to_hard_limit() {
         let hard = getrlimit(Resource::Nofile).maximum;
         let low = Rlimit {
             current: Some(256),

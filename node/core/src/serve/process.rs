@@ -8,25 +8,25 @@ use tokio::signal::unix::{SignalKind, signal};
 use tracing::{error, info, warn};
 
 use crate::config::Config;
-use crate::config::load::{self, Flags};
-use crate::serve::{Environment, ServeError, exit, open_files, remedy, single_node, start, systemd};
-use crate::telemetry::{self, chain};
+use crate::config::load::{self, NodeFlags};
+use crate::serve::{NodeEnvironment, ServeError, exit, open_files, remedy, single_node, start, systemd};
+use crate::telemetry::{self, error_chain};
 use crate::traces;
 
 /// Runs `pushrail serve`. The node runs until SIGTERM, Ctrl-C or a failure, and then the process exits.
-pub fn main(flags: &Flags, build: BuildInfo) -> ! {
+pub fn main(flags: &NodeFlags, build: BuildInfo) -> ! {
     let config = match load::load(flags, std::env::vars_os()) {
         Ok(config) => config,
         Err(error) => {
             // Print the error directly, because logging is not set up yet.
-            telemetry::say(&format!("error: {}\n", chain(&error)));
-            exit::end(exit::MISCONFIGURED);
+            telemetry::print_plain(&format!("error: {}\n", error_chain(&error)));
+            exit::flush_and_exit(exit::MISCONFIGURED);
         }
     };
     telemetry::start(&config.log);
     traces::start(config.node_id);
     open_files::raise_limit();
-    if config.insecure_listen && !config.asks_for_keys() {
+    if config.insecure_listen && !config.requires_api_keys() {
         warn!(
             "insecure_listen = true: no API key is required, so anyone who can reach this node's ports controls \
              the cluster"
@@ -36,7 +36,7 @@ pub fn main(flags: &Flags, build: BuildInfo) -> ! {
         Ok(runtime) => runtime,
         Err(error) => {
             error!(%error, "failed to start the runtime's threads");
-            exit::end(exit::FAILED);
+            exit::flush_and_exit(exit::FAILED);
         }
     };
     let is_single_node = config.single_node;
@@ -44,12 +44,12 @@ pub fn main(flags: &Flags, build: BuildInfo) -> ! {
     let code =
         catch_unwind(AssertUnwindSafe(|| runtime.block_on(run(config, build)))).unwrap_or(exit::INTERNAL);
     if is_single_node {
-        single_node::advise(code);
+        single_node::log_recovery_advice(code);
     }
     // Shut the runtime down without waiting for abandoned tasks.
     runtime.shutdown_background();
     traces::flush();
-    exit::end(code)
+    exit::flush_and_exit(code)
 }
 
 async fn run(config: Config, build: BuildInfo) -> u8 {
@@ -58,26 +58,26 @@ async fn run(config: Config, build: BuildInfo) -> u8 {
         error!("failed to install signal handlers");
         return exit::FAILED;
     };
-    let mut asked = async || {
+    let mut stop_signal = async || {
         tokio::select! {
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
     };
-    let environment = Environment {
+    let environment = NodeEnvironment {
         build: Some(build),
-        ..Environment::default()
+        ..NodeEnvironment::default()
     };
     let started = tokio::select! {
         started = start(config, environment) => started,
-        () = asked() => return exit::STOPPED,
+        () = stop_signal() => return exit::STOPPED,
     };
     let running = match started {
         Ok(running) => running,
         Err(error) => {
             let code = match &error {
-                ServeError::Replica(error) => exit::code(error.cause()),
-                ServeError::SingleNode(error) => error.code(),
+                ServeError::Replica(error) => exit::code_for(error.cause()),
+                ServeError::SingleNode(error) => error.exit_code(),
                 ServeError::Egress(_)
                 | ServeError::Net(_)
                 | ServeError::Keyring(_)
@@ -85,7 +85,7 @@ async fn run(config: Config, build: BuildInfo) -> u8 {
                 | ServeError::Certificates(_) => exit::MISCONFIGURED,
                 ServeError::Listen { .. } | ServeError::Delivery(_) => exit::FAILED,
             };
-            error!(error = %chain(&error), help = %remedy::remedy(&error), "node cannot start");
+            error!(error = %error_chain(&error), help = %remedy::suggest_fix(&error), "node cannot start");
             return code;
         }
     };
@@ -93,20 +93,20 @@ async fn run(config: Config, build: BuildInfo) -> u8 {
     // alone, so it would otherwise never become ready.
     systemd::notify("READY=1");
     let code = tokio::select! {
-        failure = running.failed() => {
+        failure = running.wait_for_failure() => {
             if failure.cause != FailureCause::Removed {
-                error!(why = %failure, "{}", exit::message(failure.cause));
-                return exit::code(failure.cause);
+                error!(why = %failure, "{}", exit::message_for(failure.cause));
+                return exit::code_for(failure.cause);
             }
             // This node was removed from the cluster on purpose, so shut down gracefully. Clients may still have calls
             // in progress.
-            info!(why = %failure, "{}", exit::message(failure.cause));
-            exit::code(failure.cause)
+            info!(why = %failure, "{}", exit::message_for(failure.cause));
+            exit::code_for(failure.cause)
         }
-        () = asked() => exit::STOPPED,
+        () = stop_signal() => exit::STOPPED,
     };
     systemd::notify("STOPPING=1");
-    let failed = running.failed();
+    let failed = running.wait_for_failure();
     // The Raft core is expected to exit during shutdown, so that is not a failure. A failed write to disk or a panic
     // still is.
     let broken = async {
@@ -119,10 +119,10 @@ async fn run(config: Config, build: BuildInfo) -> u8 {
     tokio::select! {
         () = running.stop() => code,
         failure = broken => {
-            error!(why = %failure, "{}", exit::message(failure.cause));
-            exit::code(failure.cause)
+            error!(why = %failure, "{}", exit::message_for(failure.cause));
+            exit::code_for(failure.cause)
         }
-        () = asked() => {
+        () = stop_signal() => {
             warn!("received a second stop signal; exiting immediately");
             exit::FAILED
         }

@@ -8,16 +8,16 @@ use pushrail_raft::error::StartError;
 use crate::serve::ServeError;
 
 /// Returns the advice for an error.
-pub(super) fn remedy(error: &ServeError) -> String {
+pub(super) fn suggest_fix(error: &ServeError) -> String {
     match error {
-        ServeError::Listen { key, source, .. } => listen(key, source),
-        ServeError::Replica(StartError::Listen { source, .. }) => listen("peer_listen", source),
+        ServeError::Listen { key, source, .. } => listen_error_advice(key, source),
+        ServeError::Replica(StartError::Listen { source, .. }) => listen_error_advice("peer_listen", source),
         ServeError::Replica(StartError::Directory { source, .. })
             if source.kind() == ErrorKind::PermissionDenied =>
         {
             "give the node's user write access to data_dir, or choose a directory that the user owns".to_owned()
         }
-        ServeError::Replica(StartError::Directory { source, .. }) if is_of_the_disk(source) => DISK.to_owned(),
+        ServeError::Replica(StartError::Directory { source, .. }) if is_disk_error(source) => DISK_ADVICE.to_owned(),
         ServeError::Replica(StartError::Directory { .. } | StartError::Rejected { .. }) => {
             "set data_dir to an empty directory if this is a new node, or to the node's previous directory if \
              it is an existing node"
@@ -33,14 +33,14 @@ pub(super) fn remedy(error: &ServeError) -> String {
         ServeError::Replica(StartError::Version { .. }) => {
             "run the version of Pushrail that the error asks for; data_dir is intact and was not changed".to_owned()
         }
-        ServeError::Replica(StartError::State(_) | StartError::Log(_)) => DISK.to_owned(),
+        ServeError::Replica(StartError::State(_) | StartError::Log(_)) => DISK_ADVICE.to_owned(),
         ServeError::Replica(StartError::Setting(_)) => {
             "fix the setting, then run `pushrail config check` with the same flags".to_owned()
         }
         ServeError::Replica(StartError::Core(_)) => {
             "see the preceding log lines for the cause".to_owned()
         }
-        ServeError::SingleNode(error) => error.remedy().to_owned(),
+        ServeError::SingleNode(error) => error.suggested_fix().to_owned(),
         ServeError::Keyring(_) => {
             "set credentials.keys_file to a file that the node's user can read and that has one ID:KEY per line"
                 .to_owned()
@@ -64,17 +64,17 @@ pub(super) fn remedy(error: &ServeError) -> String {
     }
 }
 
-const DISK: &str = "check whether the disk is full or failing; do not delete anything from data_dir";
+const DISK_ADVICE: &str = "check whether the disk is full or failing; do not delete anything from data_dir";
 
 /// Whether the disk is at fault, so that another directory would not help.
-fn is_of_the_disk(error: &io::Error) -> bool {
+fn is_disk_error(error: &io::Error) -> bool {
     !matches!(
         error.kind(),
         ErrorKind::NotFound | ErrorKind::AlreadyExists | ErrorKind::NotADirectory | ErrorKind::IsADirectory
     )
 }
 
-fn listen(key: &str, source: &io::Error) -> String {
+fn listen_error_advice(key: &str, source: &io::Error) -> String {
     let kind = source.kind();
     if kind == ErrorKind::AddrInUse {
         format!(
@@ -95,31 +95,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whoever_cannot_listen_is_told_which_key_to_set() {
-        let of = |kind: ErrorKind| {
-            remedy(&ServeError::Listen {
+    fn listen_error_names_config_key() {
+        let advice_for = |kind: ErrorKind| {
+            suggest_fix(&ServeError::Listen {
                 key: "http_listen",
                 address: ([127, 0, 0, 1], 7402).into(),
                 source: kind.into(),
             })
         };
 
-        assert!(of(ErrorKind::AddrInUse).contains("change http_listen"));
-        assert!(of(ErrorKind::AddrNotAvailable).contains("set http_listen to a local address"));
-        assert!(of(ErrorKind::PermissionDenied).contains("1023"));
+        assert!(advice_for(ErrorKind::AddrInUse).contains("change http_listen"));
+        assert!(advice_for(ErrorKind::AddrNotAvailable).contains("set http_listen to a local address"));
+        assert!(advice_for(ErrorKind::PermissionDenied).contains("1023"));
     }
 
     #[test]
-    fn whoever_has_a_full_disk_is_not_told_to_take_an_empty_directory() {
-        let of = |kind: ErrorKind| {
-            remedy(&ServeError::Replica(StartError::Directory {
+    fn full_disk_advice_omits_empty_directory() {
+        let advice_for = |kind: ErrorKind| {
+            suggest_fix(&ServeError::Replica(StartError::Directory {
                 path: "/data".into(),
                 source: kind.into(),
             }))
         };
 
-        assert_eq!(of(ErrorKind::StorageFull), DISK);
-        assert!(of(ErrorKind::PermissionDenied).contains("write access"));
-        assert!(of(ErrorKind::NotADirectory).contains("set data_dir"));
+        assert_eq!(advice_for(ErrorKind::StorageFull), DISK_ADVICE);
+        assert!(advice_for(ErrorKind::PermissionDenied).contains("write access"));
+        assert!(advice_for(ErrorKind::NotADirectory).contains("set data_dir"));
     }
 }

@@ -9,26 +9,26 @@ use tokio::time::{sleep, timeout};
 use tracing::info;
 
 use crate::delivery::OtherMembers;
-use crate::serve::Running;
+use crate::serve::RunningNode;
 
 /// How long calls in progress may take to finish when the node stops. This is longer than any response takes.
-const CALLS_LIMIT: Duration = Duration::from_secs(6);
+const CALL_DRAIN_TIMEOUT: Duration = Duration::from_secs(6);
 /// How long a stopping node keeps trying to record attempts while it has no lease. This is twice as long as an election
 /// takes.
 const QUORUM_LOST_TIME: Duration = Duration::from_secs(3);
 /// How often the lease and the other nodes are checked during shutdown.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-impl Running {
+impl RunningNode {
     /// Stops in order: rejects new calls, hands over shards, finishes and records attempts, and flushes the state.
     pub async fn stop(self) {
-        let (limit, began) = (self.config.shutdown.limit, Instant::now());
+        let (limit, started_at) = (self.config.shutdown.limit, Instant::now());
         info!(node = %self.config.node_id, ?limit, "node stopping");
         // Order: stop the supervisor first, so that it does not treat the tasks that now exit as failures.
         self.supervisor.stop();
-        self.readiness.stop();
-        self.health_follower.abort();
-        self.services.stopping().await;
+        self.readiness.mark_stopping();
+        self.health_task.abort();
+        self.services.report_stopping().await;
         self.replica.report_leaving();
         let other_members = if self.replica.status().members.len() > 1 {
             OtherMembers::Some
@@ -38,17 +38,17 @@ impl Running {
         // Order: stop the gRPC port and delivery before the replica, because calls in progress and finished attempts
         // still need it.
         let ((), _attempts) = tokio::join!(
-            self.api_listener.stop(CALLS_LIMIT.min(limit)),
+            self.api_listener.stop(CALL_DRAIN_TIMEOUT.min(limit)),
             self.delivery
-                .stop(limit, other_members, quorum_lost(self.replica.clone()))
+                .stop(limit, other_members, await_quorum_loss(self.replica.clone()))
         );
         if other_members == OtherMembers::Some {
-            await_other_nodes(&self.replica, limit.saturating_sub(began.elapsed())).await;
+            await_other_nodes(&self.replica, limit.saturating_sub(started_at.elapsed())).await;
         }
         // Order: stop the HTTP port before the replica too, because HTTP calls need the replica. The port was kept open
         // up to this point so that it could serve health checks.
-        self.http_listener.stop(CALLS_LIMIT.min(limit)).await;
-        self.guard.flush().await;
+        self.http_listener.stop(CALL_DRAIN_TIMEOUT.min(limit)).await;
+        self.guard.flush_denials().await;
         for task in &self.background {
             task.abort();
         }
@@ -84,7 +84,7 @@ async fn await_other_nodes(replica: &Replica, limit: Duration) {
 }
 
 /// Resolves once this node has been without a majority for too long.
-async fn quorum_lost(replica: Replica) {
+async fn await_quorum_loss(replica: Replica) {
     let mut since = Instant::now();
     while since.elapsed() < QUORUM_LOST_TIME {
         sleep(POLL_INTERVAL).await;

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 use crate::config::Config;
-use crate::config::single_node::{KEY_RING, secrets};
+use crate::config::single_node::{KEY_RING, secrets_dir};
 use crate::serve::exit;
 use crate::serve::single_node::error::SingleNodeError;
 
@@ -27,11 +27,11 @@ pub mod error;
 mod files;
 
 /// The marker of a first start that has not finished.
-const FORMING: &str = "forming";
+const FIRST_START_MARKER: &str = "forming";
 /// How long the node tries to form its cluster. It normally takes less than a second.
-const FORM_WITHIN: Duration = Duration::from_secs(60);
+const FORM_TIMEOUT: Duration = Duration::from_secs(60);
 /// The interval at which the node checks its own progress.
-const POLL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The data directory of a single node. No other single node can use it until this value is dropped.
 pub(super) struct SingleNode {
@@ -44,18 +44,18 @@ impl SingleNode {
     /// Checks the data directory, and generates the files that the node needs to start.
     pub(super) fn prepare(config: &Config) -> Result<Self, SingleNodeError> {
         let root = &config.data_dir;
-        let failed = |source| unusable(root, source);
+        let failed = |source| directory_error(root, source);
         files::create_directory(root).map_err(failed)?;
         let lock = File::open(root).map_err(failed)?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => SingleNodeError::InUse(root.clone()),
             TryLockError::Error(source) => failed(source),
         })?;
-        let secrets = secrets(root);
-        let marker = secrets.join(FORMING);
+        let secrets = secrets_dir(root);
+        let marker = secrets.join(FIRST_START_MARKER);
         let is_forming = marker.try_exists().map_err(failed)? || !has_identity(root);
         if is_forming {
-            begin(config, &marker)?;
+            create_first_start_marker(config, &marker)?;
             discard_interrupted(root).map_err(failed)?;
             files::generate_keys(config)?;
         } else if config.generates_key_ring() && !secrets.join(KEY_RING).try_exists().map_err(failed)? {
@@ -75,23 +75,23 @@ impl SingleNode {
         })
     }
 
-    /// Forms the cluster if this is the first start. `listens` has the peer, gRPC and HTTP addresses.
-    pub(super) async fn form(
+    /// Forms the cluster if this is the first start. `listen_addresses` has the peer, gRPC and HTTP addresses.
+    pub(super) async fn form_cluster(
         &self,
         replica: &Replica,
-        listens: [SocketAddr; 3],
+        listen_addresses: [SocketAddr; 3],
     ) -> Result<(), SingleNodeError> {
         if !self.is_forming {
             return Ok(());
         }
-        let [peer, client, http] = listens.map(|address| reachable(address).to_string());
-        let own = BTreeMap::from([(replica.node(), NodeAddresses { peer, client, http })]);
-        let until = Instant::now() + FORM_WITHIN;
+        let [peer, client, http] = listen_addresses.map(|address| reachable_address(address).to_string());
+        let sole_member = BTreeMap::from([(replica.node(), NodeAddresses { peer, client, http })]);
+        let until = Instant::now() + FORM_TIMEOUT;
         loop {
             let status = replica.status();
             // An interrupted start may have stored the members already, possibly with other addresses.
             let members = match status.members.len() {
-                0 => own.clone(),
+                0 => sole_member.clone(),
                 1 => status.members.into_iter().collect(),
                 _ => break,
             };
@@ -102,26 +102,26 @@ impl SingleNode {
                     | InitError::Unfinished(_)
                     | InitError::IneligibleMembers(_),
                 ) if status.failed.is_none() && Instant::now() < until => {
-                    sleep(POLL).await;
+                    sleep(POLL_INTERVAL).await;
                 }
                 Err(error) => return Err(SingleNodeError::Form(error)),
             }
         }
-        let secrets = secrets(&self.data_dir);
+        let secrets = secrets_dir(&self.data_dir);
         let finish = || {
-            fs::remove_file(secrets.join(FORMING))?;
+            fs::remove_file(secrets.join(FIRST_START_MARKER))?;
             File::open(&secrets)?.sync_all()
         };
-        finish().map_err(|source| unusable(&self.data_dir, source))?;
+        finish().map_err(|source| directory_error(&self.data_dir, source))?;
         info!("formed a new cluster of one node");
         Ok(())
     }
 }
 
 /// Waits until the node is ready, and then logs where to find it and its secrets.
-pub(super) async fn announce(config: Config, replica: Replica, http: SocketAddr) {
+pub(super) async fn announce_when_ready(config: Config, replica: Replica, http: SocketAddr) {
     while !replica.lease().is_held() {
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
     let members = replica.status().members.len();
     if members > 1 {
@@ -142,9 +142,9 @@ pub(super) async fn announce(config: Config, replica: Replica, http: SocketAddr)
         .filter(|path| path.exists());
     let authority = config
         .generates_certificate()
-        .then(|| secrets(&config.data_dir).join(files::AUTHORITY));
+        .then(|| secrets_dir(&config.data_dir).join(files::AUTHORITY));
     info!(
-        console = format!("{scheme}://{}/console", reachable(http)),
+        console = format!("{scheme}://{}/console", reachable_address(http)),
         api_key_file = first_key.and_then(Path::to_str),
         ca_file = authority.as_deref().and_then(Path::to_str),
         "the single node is ready"
@@ -152,7 +152,7 @@ pub(super) async fn announce(config: Config, replica: Replica, http: SocketAddr)
 }
 
 /// Corrects the advice for damaged data, which assumes that other nodes have a copy.
-pub(super) fn advise(exit_code: u8) {
+pub(super) fn log_recovery_advice(exit_code: u8) {
     if exit_code == exit::DAMAGE {
         tracing::error!(
             "a single node has no other nodes to recover from, and forms a new, empty cluster on an empty directory; \
@@ -162,13 +162,13 @@ pub(super) fn advise(exit_code: u8) {
 }
 
 /// Creates the marker of a first start, unless an interrupted start has left it.
-fn begin(config: &Config, marker: &Path) -> Result<(), SingleNodeError> {
+fn create_first_start_marker(config: &Config, marker: &Path) -> Result<(), SingleNodeError> {
     let root = &config.data_dir;
-    let failed = |source| unusable(root, source);
+    let failed = |source| directory_error(root, source);
     if marker.exists() {
         return Ok(());
     }
-    if let Some(name) = first_content(root).map_err(failed)? {
+    if let Some(name) = first_dir_entry(root).map_err(failed)? {
         let path = root.clone();
         return Err(SingleNodeError::NotEmpty { path, name });
     }
@@ -178,16 +178,16 @@ fn begin(config: &Config, marker: &Path) -> Result<(), SingleNodeError> {
         return Err(SingleNodeError::ExpectsPeers(config.peer_listen));
     }
     let create = || {
-        files::create_directory(&secrets(root))?;
+        files::create_directory(&secrets_dir(root))?;
         File::create(marker)?.sync_all()?;
-        File::open(secrets(root))?.sync_all()?;
+        File::open(secrets_dir(root))?.sync_all()?;
         File::open(root)?.sync_all()
     };
     create().map_err(failed)
 }
 
 /// Returns the name of an entry of `root`. Ignores `lost+found`, and an empty directory for the secrets.
-fn first_content(root: &Path) -> io::Result<Option<String>> {
+fn first_dir_entry(root: &Path) -> io::Result<Option<String>> {
     for entry in fs::read_dir(root)? {
         let entry = entry?;
         let name = entry.file_name();
@@ -200,14 +200,14 @@ fn first_content(root: &Path) -> io::Result<Option<String>> {
 }
 
 /// Returns an address at which this machine can reach a listen address.
-fn reachable(listen: SocketAddr) -> SocketAddr {
+fn reachable_address(listen: SocketAddr) -> SocketAddr {
     match listen.ip().is_unspecified() {
         true => SocketAddr::from((Ipv4Addr::LOCALHOST, listen.port())),
         false => listen,
     }
 }
 
-fn unusable(root: &Path, source: io::Error) -> SingleNodeError {
+fn directory_error(root: &Path, source: io::Error) -> SingleNodeError {
     let path = root.to_path_buf();
     SingleNodeError::Directory(StartError::Directory { path, source })
 }

@@ -8,7 +8,7 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 
 /// The timeout for a notification, so that a supervisor that does not read its socket cannot block the node.
-const SEND_WITHIN: Duration = Duration::from_secs(5);
+const SEND_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Sends `state` to the socket that `NOTIFY_SOCKET` names, if it names one.
 pub(super) fn notify(state: &str) {
@@ -24,6 +24,6 @@ fn send(socket: &OsStr, state: &str) -> io::Result<usize> {
         None => SocketAddr::from_pathname(socket)?,
     };
     let sender = UnixDatagram::unbound()?;
-    sender.set_write_timeout(Some(SEND_WITHIN))?;
+    sender.set_write_timeout(Some(SEND_TIMEOUT))?;
     sender.send_to_addr(state.as_bytes(), &address)
 }

@@ -1,7 +1,7 @@
 //! Tests a complete node on a real disk, with a receiver that handles real HTTP requests.
 
 mod background;
-mod keeping;
+mod retention;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
@@ -36,69 +36,71 @@ use tokio::net::TcpListener;
 
 use super::*;
 
-const SOON: Duration = Duration::from_secs(20);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Polls until `look` returns a value. Tests wait only through this function.
-async fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let until = Instant::now() + SOON;
+/// Polls until `poll` returns a value. Tests wait only through this function.
+async fn eventually<T>(description: &str, mut poll: impl FnMut() -> Option<T>) -> T {
+    let until = Instant::now() + WAIT_TIMEOUT;
     loop {
-        if let Some(found) = look() {
+        if let Some(found) = poll() {
             return found;
         }
-        assert!(Instant::now() < until, "never happened: {what}");
+        assert!(Instant::now() < until, "never happened: {description}");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
 }
 
 /// A receiver that responds with a list of statuses in order, and then with 200.
 #[derive(Clone, Default)]
-struct Receiver {
-    inner: Arc<Mutex<Inner>>,
+struct TestReceiver {
+    inner: Arc<Mutex<ReceiverState>>,
 }
 
 #[derive(Default)]
-struct Inner {
+struct ReceiverState {
     script: VecDeque<u16>,
-    taken: Vec<(String, Bytes, Instant)>,
+    received: Vec<(String, Bytes, Instant)>,
 }
 
-impl Receiver {
+impl TestReceiver {
     async fn start() -> (Self, SocketAddr) {
         let receiver = Self::default();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let app = Router::new().fallback(take).with_state(receiver.clone());
+        let app = Router::new()
+            .fallback(handle_webhook)
+            .with_state(receiver.clone());
         tokio::spawn(async move { axum::serve(listener, app).await });
         (receiver, address)
     }
 
-    fn with<T>(&self, look: impl FnOnce(&mut Inner) -> T) -> T {
-        look(&mut self.inner.lock().unwrap_or_else(PoisonError::into_inner))
+    fn with_state<T>(&self, action: impl FnOnce(&mut ReceiverState) -> T) -> T {
+        action(&mut self.inner.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn script(&self, statuses: &[u16]) {
-        self.with(|inner| inner.script = statuses.iter().copied().collect());
+    fn set_statuses(&self, statuses: &[u16]) {
+        self.with_state(|inner| inner.script = statuses.iter().copied().collect());
     }
 
-    fn count(&self) -> usize {
-        self.with(|inner| inner.taken.len())
+    fn request_count(&self) -> usize {
+        self.with_state(|inner| inner.received.len())
     }
 }
 
-async fn take(State(receiver): State<Receiver>, headers: HeaderMap, body: Bytes) -> StatusCode {
+async fn handle_webhook(State(receiver): State<TestReceiver>, headers: HeaderMap, body: Bytes) -> StatusCode {
     let id = headers["webhook-id"].to_str().unwrap().to_owned();
-    let status = receiver.with(|inner| {
-        inner.taken.push((id, body, Instant::now()));
+    let status = receiver.with_state(|inner| {
+        inner.received.push((id, body, Instant::now()));
         inner.script.pop_front().unwrap_or(200)
     });
     StatusCode::from_u16(status).unwrap()
 }
 
 /// A node, its clock and its receiver.
-struct World {
-    running: Running,
+struct TestNode {
+    running: RunningNode,
     clock: Arc<TestClock>,
-    receiver: Receiver,
+    receiver: TestReceiver,
     tenant: Tenant,
     destination: Destination,
 }
@@ -111,7 +113,7 @@ fn destination_id() -> DestinationId {
     "hooks".parse().unwrap()
 }
 
-fn policy(waits: &[u64]) -> RetryPolicy {
+fn retry_policy(waits: &[u64]) -> RetryPolicy {
     RetryPolicy {
         waits: RetryDelays::Explicit(waits.iter().map(|millis| Span::from_millis(*millis)).collect()),
         min_delay: Span::ZERO,
@@ -119,23 +121,23 @@ fn policy(waits: &[u64]) -> RetryPolicy {
     }
 }
 
-async fn node(dir: &Path, clock: &Arc<TestClock>) -> Running {
+async fn start_node(dir: &Path, clock: &Arc<TestClock>) -> RunningNode {
     let mut config = Config::new(NodeId(1), dir).unwrap();
     let any = SocketAddr::from(([127, 0, 0, 1], 0));
     (config.listen, config.peer_listen, config.http_listen) = (any, any, any);
     config.delivery.allowed_networks = vec!["127.0.0.0/8".parse().unwrap()];
-    let environment = Environment {
+    let environment = NodeEnvironment {
         clock: Arc::<TestClock>::clone(clock),
-        ..Environment::default()
+        ..NodeEnvironment::default()
     };
     start(config, environment).await.unwrap()
 }
 
-impl World {
+impl TestNode {
     async fn new(dir: &Path, retry: RetryPolicy) -> Self {
         let clock = Arc::new(TestClock::new());
-        let running = node(dir, &clock).await;
-        let (receiver, address) = Receiver::start().await;
+        let running = start_node(dir, &clock).await;
+        let (receiver, address) = TestReceiver::start().await;
         let replica = running.replica();
         // This address is a placeholder. A single node has no peers, so nothing connects to it.
         let nowhere = || "127.0.0.1:9".to_owned();
@@ -173,7 +175,7 @@ impl World {
             actor: None,
         });
         let proposed = replica.propose(destination).await.unwrap();
-        replica.await_applied(proposed.index, SOON).await.unwrap();
+        replica.await_applied(proposed.index, WAIT_TIMEOUT).await.unwrap();
         let view = replica.view();
         let tenant = query::config::tenant(&view, &tenant_id()).unwrap().unwrap();
         let destination = query::config::destination(&view, &tenant, &destination_id())
@@ -211,36 +213,36 @@ impl World {
             }],
         });
         let proposed = self.running.replica().propose(command).await.unwrap();
-        let Response::Events(answers) = proposed.response else {
+        let Response::Events(responses) = proposed.response else {
             panic!("{proposed:?}");
         };
-        let AcceptResult::Accepted { event, .. } = answers[0] else {
-            panic!("{answers:?}");
+        let AcceptResult::Accepted { event, .. } = responses[0] else {
+            panic!("{responses:?}");
         };
         event
     }
 
-    async fn set(&self, wanted: DesiredState, request: &str) -> LogIndex {
+    async fn set_destination_state(&self, desired: DesiredState, request: &str) -> LogIndex {
         let command = Command::SetDestinationState(SetDestinationState {
             tenant: tenant_id(),
             destination: destination_id(),
-            desired: wanted,
+            desired,
             request_id: request.to_owned(),
             actor: None,
         });
         self.running.replica().propose(command).await.unwrap().index
     }
 
-    fn story(&self, event: EventId) -> Option<(DeliveryState, Vec<AttemptRecord>)> {
+    fn delivery_history(&self, event: EventId) -> Option<(DeliveryState, Vec<AttemptRecord>)> {
         let view = self.running.replica().view();
         let explained = query::event::explain(&view, self.tenant.number, event, usize::MAX).unwrap()?;
         let delivery = explained.deliveries.into_iter().next()?;
         Some((delivery.delivery.state, delivery.attempts))
     }
 
-    async fn ends(&self, event: EventId) -> (DeliveryState, Vec<AttemptRecord>) {
+    async fn await_final_state(&self, event: EventId) -> (DeliveryState, Vec<AttemptRecord>) {
         eventually("the delivery ends", || {
-            self.story(event)
+            self.delivery_history(event)
                 .filter(|(state, _)| !matches!(state, DeliveryState::Scheduled { .. }))
         })
         .await
@@ -248,19 +250,19 @@ impl World {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lone_publish_is_delivered_at_once_and_is_on_record() {
+async fn delivers_and_records_single_event() {
     let dir = tempfile::tempdir().unwrap();
-    let world = World::new(dir.path(), policy(&[])).await;
-    world.ends(world.publish(b"first").await).await;
+    let world = TestNode::new(dir.path(), retry_policy(&[])).await;
+    world.await_final_state(world.publish(b"first").await).await;
 
     let event = world.publish(b"hello").await;
     let acknowledged = Instant::now();
-    let (state, attempts) = world.ends(event).await;
+    let (state, attempts) = world.await_final_state(event).await;
 
     assert!(matches!(state, DeliveryState::Delivered { .. }));
     assert_eq!(attempts.len(), 1);
     assert_eq!(attempts[0].attempt.observed.status, Some(200));
-    let (id, body, at) = world.receiver.with(|inner| inner.taken[1].clone());
+    let (id, body, at) = world.receiver.with_state(|inner| inner.received[1].clone());
     assert_eq!((id, &body[..]), (event.to_string(), &b"hello"[..]));
     let after = at.saturating_duration_since(acknowledged);
     assert!(after < Duration::from_millis(500), "{after:?}");
@@ -268,54 +270,56 @@ async fn a_lone_publish_is_delivered_at_once_and_is_on_record() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failure_is_retried_by_the_policy_until_it_is_exhausted() {
+async fn retries_until_policy_is_exhausted() {
     let dir = tempfile::tempdir().unwrap();
-    let world = World::new(dir.path(), policy(&[20, 30])).await;
-    world.receiver.script(&[500, 200, 500, 500, 500, 401]);
+    let world = TestNode::new(dir.path(), retry_policy(&[20, 30])).await;
+    world.receiver.set_statuses(&[500, 200, 500, 500, 500, 401]);
 
-    let heals = world.ends(world.publish(b"a").await).await;
-    let fails = world.ends(world.publish(b"b").await).await;
-    let refused = world.ends(world.publish(b"c").await).await;
+    let recovered = world.await_final_state(world.publish(b"a").await).await;
+    let exhausted = world.await_final_state(world.publish(b"b").await).await;
+    let rejected = world.await_final_state(world.publish(b"c").await).await;
 
-    assert!(matches!(heals.0, DeliveryState::Delivered { .. }));
+    assert!(matches!(recovered.0, DeliveryState::Delivered { .. }));
     let numbers = |attempts: &[AttemptRecord]| -> Vec<u32> {
         attempts.iter().map(|record| record.attempt.number.0).collect()
     };
-    assert_eq!(numbers(&heals.1), [1, 2]);
+    assert_eq!(numbers(&recovered.1), [1, 2]);
     assert!(matches!(
-        fails.0,
+        exhausted.0,
         DeliveryState::Dead {
             reason: DeathReason::AttemptsExhausted,
             ..
         }
     ));
-    assert_eq!(numbers(&fails.1), [1, 2, 3]);
+    assert_eq!(numbers(&exhausted.1), [1, 2, 3]);
     assert!(matches!(
-        refused.0,
+        rejected.0,
         DeliveryState::Dead {
             reason: DeathReason::Permanent,
             ..
         }
     ));
-    assert_eq!(numbers(&refused.1), [1]);
-    assert_eq!(world.receiver.count(), 6);
+    assert_eq!(numbers(&rejected.1), [1]);
+    assert_eq!(world.receiver.request_count(), 6);
     world.running.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_retry_waits_for_the_states_time_and_not_for_ours() {
+async fn retry_timing_uses_state_clock() {
     let dir = tempfile::tempdir().unwrap();
-    let world = World::new(dir.path(), RetryPolicy::default()).await;
-    world.receiver.script(&[503, 200]);
+    let world = TestNode::new(dir.path(), RetryPolicy::default()).await;
+    world.receiver.set_statuses(&[503, 200]);
     let event = world.publish(b"a").await;
-    let due = eventually("the retry is scheduled", || match world.story(event)? {
-        (DeliveryState::Scheduled { due }, attempts) if attempts.len() == 1 => Some(due),
-        _ => None,
+    let due = eventually("the retry is scheduled", || {
+        match world.delivery_history(event)? {
+            (DeliveryState::Scheduled { due }, attempts) if attempts.len() == 1 => Some(due),
+            _ => None,
+        }
     })
     .await;
 
     world.clock.advance(Duration::from_secs(60));
-    let (state, attempts) = world.ends(event).await;
+    let (state, attempts) = world.await_final_state(event).await;
 
     assert!(matches!(state, DeliveryState::Delivered { .. }));
     assert!(attempts[1].attempt.start >= due);
@@ -323,38 +327,38 @@ async fn a_retry_waits_for_the_states_time_and_not_for_ours() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_paused_destination_starts_nothing_over_a_restart_too_until_it_is_resumed() {
+async fn pause_survives_restart_until_resumed() {
     let dir = tempfile::tempdir().unwrap();
-    let mut world = World::new(dir.path(), policy(&[])).await;
-    let paused = world.set(DesiredState::Paused, "p").await;
+    let mut world = TestNode::new(dir.path(), retry_policy(&[])).await;
+    let paused = world.set_destination_state(DesiredState::Paused, "p").await;
     let shard = world.destination.shard;
     let replica = world.running.replica().clone();
-    replica.await_fence(shard, paused, SOON).await.unwrap();
+    replica.await_fence(shard, paused, WAIT_TIMEOUT).await.unwrap();
 
     let event = world.publish(b"a").await;
     drop(replica);
     world.running.stop().await;
-    world.running = node(dir.path(), &world.clock).await;
+    world.running = start_node(dir.path(), &world.clock).await;
     let replica = world.running.replica().clone();
     eventually("it leads again and owns its shards", || {
         let report = replica.leadership()?.members.first()?.report.clone()?;
         (report.work.shards == 1024 && report.work.depth == 1).then_some(())
     })
     .await;
-    assert_eq!(world.receiver.count(), 0);
-    world.set(DesiredState::Active, "r").await;
-    let (state, _) = world.ends(event).await;
+    assert_eq!(world.receiver.request_count(), 0);
+    world.set_destination_state(DesiredState::Active, "r").await;
+    let (state, _) = world.await_final_state(event).await;
 
     assert!(matches!(state, DeliveryState::Delivered { .. }));
-    assert_eq!(world.receiver.count(), 1);
+    assert_eq!(world.receiver.request_count(), 1);
     world.running.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_thousand_events_are_each_delivered_once() {
+async fn delivers_thousand_events_once_each() {
     let dir = tempfile::tempdir().unwrap();
-    let world = World::new(dir.path(), policy(&[5, 5, 5])).await;
-    world.receiver.script(&[500; 200]);
+    let world = TestNode::new(dir.path(), retry_policy(&[5, 5, 5])).await;
+    world.receiver.set_statuses(&[500; 200]);
 
     let mut events = Vec::new();
     for _ in 0..20 {
@@ -363,21 +367,21 @@ async fn a_thousand_events_are_each_delivered_once() {
     }
 
     for event in &events {
-        let (state, _) = world.ends(*event).await;
+        let (state, _) = world.await_final_state(*event).await;
         assert!(matches!(state, DeliveryState::Delivered { .. }), "{event}");
     }
-    assert_eq!(world.receiver.count(), 1200);
+    assert_eq!(world.receiver.request_count(), 1200);
     world.running.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_taken_address_is_refused_by_the_name_of_its_key() {
+async fn address_in_use_error_names_config_key() {
     let dir = tempfile::tempdir().unwrap();
     let taken = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut config = Config::new(NodeId(1), dir.path()).unwrap();
     config.listen = taken.local_addr().unwrap();
 
-    let error = start(config, Environment::default()).await.err().unwrap();
+    let error = start(config, NodeEnvironment::default()).await.err().unwrap();
 
     assert!(error.to_string().contains("(listen)"), "{error}");
 }

@@ -17,13 +17,13 @@ use pushrail_raft::status::{DeliveryLoad, LeaderView, MemberReport, MemberView};
 use pushrail_raft::time::clock::Clock;
 use tracing::{debug, info};
 
-use crate::shards::plan::plan;
-use crate::shards::relief::Relief;
+use crate::shards::load_rebalance::LoadRebalancer;
+use crate::shards::plan::plan_moves;
 use crate::shards::slots;
-use crate::telemetry::chain;
+use crate::telemetry::error_chain;
 
 /// How often the leader checks the assignment.
-const INTERVAL: Duration = Duration::from_millis(200);
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// The maximum number of moves in one command, so that it is quick to apply.
 const MOVES_MAX: usize = 256;
 /// The maximum number of shards that are being released at a time. The other shards keep delivering.
@@ -31,23 +31,23 @@ const RELEASES_MAX: usize = 128;
 /// How long the set of live members must stay unchanged before the balancer moves shards away from healthy nodes.
 const STABLE_TIME: Duration = Duration::from_secs(2);
 /// How long the first assignment waits for members that have not reported yet.
-const FIRST_WAIT: Duration = Duration::from_secs(1);
+const FIRST_ASSIGNMENT_WAIT: Duration = Duration::from_secs(1);
 
 /// Balances shards while this node is the leader, until the future is dropped. Returns only on a fatal error, with the
 /// reason. The node must then stop.
 pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
-    let (mut stability, mut relief) = (Stability::default(), Relief::default());
+    let (mut stability, mut rebalancer) = (StabilityTracker::default(), LoadRebalancer::default());
     let mut changes = replica.subscribe_changes();
     let mut assignment: BTreeMap<ShardId, Ownership> = BTreeMap::new();
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
         let Some(leadership) = replica.leadership().filter(|_| !replica.is_awaiting_resume()) else {
-            stability = Stability::default();
+            stability = StabilityTracker::default();
             continue;
         };
         let now = clock.monotonic();
-        let live = live(&leadership);
-        let conditions = Conditions {
+        let live = live_members(&leadership);
+        let conditions = BalanceConditions {
             settled: leadership.previous_leases_expired,
             all_reported: leadership
                 .members
@@ -55,7 +55,7 @@ pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
                 .filter(|member| member.voter)
                 .all(|member| member.last_seen.is_some() && !is_behind(member)),
             led_for: now.saturating_duration_since(leadership.since),
-            stable_for: stability.of(&eligible(&live, &leadership.members), now),
+            stable_for: stability.observe(&eligible_members(&live, &leadership.members), now),
         };
         let is_shard = |hint: &Hint| matches!(hint, Hint::Shard(_));
         if changes.take().is_none_or(|hints| hints.iter().any(is_shard)) {
@@ -64,13 +64,13 @@ pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
             let view = replica.view();
             assignment = match tokio::task::spawn_blocking(move || query::assignment::list_all(&view)).await {
                 Ok(Ok(rows)) => rows.into_iter().collect(),
-                Ok(Err(error)) => return chain(&error),
+                Ok(Err(error)) => return error_chain(&error),
                 Err(error) => return error.to_string(),
             };
         }
         let mut moves = choose_moves(&live, &leadership.members, &assignment, conditions);
-        if moves.is_empty() && conditions.is_calm() {
-            moves = choose_swaps(&live, &leadership.members, &assignment, &mut relief, now);
+        if moves.is_empty() && conditions.is_stable() {
+            moves = choose_swaps(&live, &leadership.members, &assignment, &mut rebalancer, now);
         }
         if !moves.is_empty() {
             apply_moves(&replica, leadership.term, &assignment, &moves).await;
@@ -98,7 +98,7 @@ async fn apply_moves(
         return;
     };
     for moves in moves.chunks(MOVES_MAX) {
-        if !propose(replica, term, moves).await {
+        if !propose_moves(replica, term, moves).await {
             await_pending(replica, term).await;
         }
     }
@@ -115,14 +115,14 @@ async fn await_pending(replica: &Replica, term: u64) {
         .is_some_and(|leadership| leadership.term == term)
         && replica.status().applied < last
     {
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }
 
 /// Proposes the moves. Returns `true` if the outcome is known: either this node has applied the moves, or they are
 /// certainly not in the log.
-async fn propose(replica: &Replica, term: u64, moves: &[ShardMove]) -> bool {
-    let given = moves
+async fn propose_moves(replica: &Replica, term: u64, moves: &[ShardMove]) -> bool {
+    let reassigned = moves
         .iter()
         .filter(|shard_move| shard_move.kind == MoveKind::Give)
         .count();
@@ -131,9 +131,12 @@ async fn propose(replica: &Replica, term: u64, moves: &[ShardMove]) -> bool {
     });
     match replica.propose_as_leader(term, command).await {
         Ok(proposed) => {
-            info!(given, asked = moves.len() - given, index = %proposed.index, "shards assigned");
+            info!(given = reassigned, asked = moves.len() - reassigned, index = %proposed.index, "shards assigned");
             // Wait until this node has applied the moves, because the next round must see them.
-            replica.await_applied(proposed.index, INTERVAL * 10).await.is_ok()
+            replica
+                .await_applied(proposed.index, CHECK_INTERVAL * 10)
+                .await
+                .is_ok()
         }
         Err(error) => {
             debug!(%error, "failed to assign shards; retrying");
@@ -142,7 +145,7 @@ async fn propose(replica: &Replica, term: u64, moves: &[ShardMove]) -> bool {
     }
 }
 
-fn live(leadership: &LeaderView) -> BTreeSet<NodeId> {
+fn live_members(leadership: &LeaderView) -> BTreeSet<NodeId> {
     leadership
         .members
         .iter()
@@ -158,33 +161,33 @@ fn is_behind(member: &MemberView) -> bool {
 
 /// Returns the live members that can own shards, which are those that are not drained, stopping or leaving the cluster.
 /// If there are no such members, returns the drained members instead.
-fn eligible(live: &BTreeSet<NodeId>, members: &[MemberView]) -> BTreeSet<NodeId> {
-    let those = |wanted: fn(&MemberReport) -> bool| -> BTreeSet<NodeId> {
+fn eligible_members(live: &BTreeSet<NodeId>, members: &[MemberView]) -> BTreeSet<NodeId> {
+    let members_where = |predicate: fn(&MemberReport) -> bool| -> BTreeSet<NodeId> {
         let members = members
             .iter()
             .filter(|member| live.contains(&member.node) && !member.retiring);
-        let wanted = members.filter(|member| wanted(&member.report.clone().unwrap_or_default()));
-        wanted.map(|member| member.node).collect()
+        let matching = members.filter(|member| predicate(&member.report.clone().unwrap_or_default()));
+        matching.map(|member| member.node).collect()
     };
-    let eligible = those(|report| !report.leaving);
+    let eligible = members_where(|report| !report.leaving);
     if eligible.is_empty() {
-        return those(|report| report.drained);
+        return members_where(|report| report.drained);
     }
     eligible
 }
 
 /// The conditions that determine which moves are allowed.
 #[derive(Clone, Copy, Debug)]
-struct Conditions {
+struct BalanceConditions {
     settled: bool,
     all_reported: bool,
     led_for: Duration,
     stable_for: Duration,
 }
 
-impl Conditions {
+impl BalanceConditions {
     /// Whether the cluster is stable enough to move shards away from healthy nodes.
-    fn is_calm(self) -> bool {
+    fn is_stable(self) -> bool {
         self.settled && self.stable_for >= STABLE_TIME
     }
 }
@@ -194,9 +197,9 @@ fn choose_moves(
     live: &BTreeSet<NodeId>,
     members: &[MemberView],
     assignment: &BTreeMap<ShardId, Ownership>,
-    conditions: Conditions,
+    conditions: BalanceConditions,
 ) -> Vec<ShardMove> {
-    let over: BTreeSet<NodeId> = members
+    let lease_expired: BTreeSet<NodeId> = members
         .iter()
         .filter(|member| member.lease_expired)
         .map(|member| member.node)
@@ -204,10 +207,11 @@ fn choose_moves(
     let is_member = |node: NodeId| members.iter().any(|member| member.node == node);
     // Whether a node's lease has expired or the node is no longer a member. The leader can know this only when
     // `settled` is true, which means that every lease from a previous leader has expired or been renewed.
-    let has_lost_lease = |node: NodeId| conditions.settled && (over.contains(&node) || !is_member(node));
+    let has_lost_lease =
+        |node: NodeId| conditions.settled && (lease_expired.contains(&node) || !is_member(node));
     // An unresponsive node that may still hold a lease keeps its shards.
-    let silent = |node: NodeId| !over.contains(&node) && !live.contains(&node) && is_member(node);
-    let eligible = eligible(live, members);
+    let silent = |node: NodeId| !lease_expired.contains(&node) && !live.contains(&node) && is_member(node);
+    let eligible = eligible_members(live, members);
     let locations: BTreeMap<ShardId, NodeId> = assignment
         .iter()
         .map(|(shard, ownership)| {
@@ -222,15 +226,15 @@ fn choose_moves(
         .values()
         .filter(|ownership| ownership.moving_to.is_some())
         .count();
-    let mut may_request = if conditions.is_calm() {
+    let mut may_request = if conditions.is_stable() {
         RELEASES_MAX.saturating_sub(already_requested)
     } else {
         0
     };
-    let may_begin = conditions.all_reported || conditions.led_for >= FIRST_WAIT;
+    let may_begin = conditions.all_reported || conditions.led_for >= FIRST_ASSIGNMENT_WAIT;
 
     let mut moves = Vec::new();
-    for (shard, to) in plan(&planned_on, &locations) {
+    for (shard, to) in plan_moves(&planned_on, &locations) {
         if !eligible.contains(&to) {
             continue;
         }
@@ -282,14 +286,14 @@ fn choose_swaps(
     live: &BTreeSet<NodeId>,
     members: &[MemberView],
     assignment: &BTreeMap<ShardId, Ownership>,
-    relief: &mut Relief,
+    rebalancer: &mut LoadRebalancer,
     now: Instant,
 ) -> Vec<ShardMove> {
-    let eligible = eligible(live, members);
+    let eligible = eligible_members(live, members);
     let next_node = |ownership: &Ownership| ownership.moving_to.unwrap_or(ownership.owner);
     let at: BTreeMap<ShardId, NodeId> = assignment
         .iter()
-        .map(|(shard, of)| (*shard, next_node(of)))
+        .map(|(shard, entry)| (*shard, next_node(entry)))
         .collect();
     if at.len() < usize::from(SHARDS) || !at.values().all(|node| eligible.contains(node)) {
         return Vec::new();
@@ -297,32 +301,32 @@ fn choose_swaps(
     let load = |member: &MemberView| Some((member.node, member.report.as_ref()?.work.load.clone()?));
     let members = members.iter().filter(|member| eligible.contains(&member.node));
     let loads: BTreeMap<NodeId, DeliveryLoad> = members.filter_map(load).collect();
-    let mut fixed = relief.fixed(&loads);
-    let moving = assignment.iter().filter(|(_, of)| of.moving_to.is_some());
+    let mut fixed = rebalancer.pinned_shards(&loads);
+    let moving = assignment.iter().filter(|(_, entry)| entry.moving_to.is_some());
     let moving: Vec<ShardId> = moving.map(|(shard, _)| *shard).collect();
     fixed.extend(&moving);
-    let mut swaps = slots::spread(&at, &fixed, RELEASES_MAX.saturating_sub(moving.len()) / 2);
+    let mut swaps = slots::plan_swaps(&at, &fixed, RELEASES_MAX.saturating_sub(moving.len()) / 2);
     if swaps.is_empty() && moving.is_empty() {
-        swaps = relief.swaps(&at, &loads, now);
+        swaps = rebalancer.plan_swaps(&at, &loads, now);
     }
-    let ask = |(shard, to)| ShardMove {
+    let request_move = |(shard, to)| ShardMove {
         shard,
         from_epoch: assignment[&shard].epoch,
         to,
         kind: MoveKind::Ask,
     };
-    swaps.into_iter().flatten().map(ask).collect()
+    swaps.into_iter().flatten().map(request_move).collect()
 }
 
 /// Measures how long the same members have been live.
 #[derive(Debug, Default)]
-struct Stability {
+struct StabilityTracker {
     live: BTreeSet<NodeId>,
     since: Option<Instant>,
 }
 
-impl Stability {
-    fn of(&mut self, live: &BTreeSet<NodeId>, now: Instant) -> Duration {
+impl StabilityTracker {
+    fn observe(&mut self, live: &BTreeSet<NodeId>, now: Instant) -> Duration {
         if self.live != *live {
             self.live.clone_from(live);
             self.since = None;

@@ -16,7 +16,7 @@ pub(crate) enum OwnershipChange {
     /// Another node owns the shard.
     Lost,
     /// Nothing changed.
-    Same,
+    Unchanged,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +45,7 @@ impl NodeShards {
         let Some(ownership) = ownership.filter(|ownership| ownership.owner == self.node) else {
             return match self.held.remove(&shard) {
                 Some(_) => OwnershipChange::Lost,
-                None => OwnershipChange::Same,
+                None => OwnershipChange::Unchanged,
             };
         };
         let now = HeldShard {
@@ -53,14 +53,14 @@ impl NodeShards {
             leaving: ownership.moving_to.is_some(),
         };
         match self.held.insert(shard, now) {
-            Some(before) if before == now => OwnershipChange::Same,
+            Some(before) if before == now => OwnershipChange::Unchanged,
             _ if now.leaving => OwnershipChange::Leaving,
             _ => OwnershipChange::Gained,
         }
     }
 
     /// Forgets a shard, so that the next `observe` treats it as newly assigned.
-    pub(crate) fn forget(&mut self, shard: ShardId) {
+    pub(crate) fn remove(&mut self, shard: ShardId) {
         self.held.remove(&shard);
     }
 
@@ -70,12 +70,12 @@ impl NodeShards {
     }
 
     /// Whether this node delivers for a shard.
-    pub(crate) fn delivers(&self, shard: ShardId) -> bool {
+    pub(crate) fn is_delivering(&self, shard: ShardId) -> bool {
         self.held.get(&shard).is_some_and(|held| !held.leaving)
     }
 
     /// The shards to release, with their epochs.
-    pub(crate) fn leaving(&self) -> impl Iterator<Item = (ShardId, Epoch)> + '_ {
+    pub(crate) fn leaving_shards(&self) -> impl Iterator<Item = (ShardId, Epoch)> + '_ {
         self.held
             .iter()
             .filter(|(_, held)| held.leaving)
@@ -93,7 +93,7 @@ impl NodeShards {
     }
 
     /// The number of shards that this node delivers for.
-    pub(crate) fn count(&self) -> usize {
+    pub(crate) fn delivering_count(&self) -> usize {
         self.held.values().filter(|held| !held.leaving).count()
     }
 
@@ -113,13 +113,13 @@ impl NodeShards {
 mod tests {
     use super::*;
 
-    const ME: NodeId = NodeId(1);
+    const THIS_NODE: NodeId = NodeId(1);
 
     fn shard(number: u16) -> ShardId {
         ShardId::new(number).unwrap()
     }
 
-    fn owned(owner: u64, epoch: u64, moving_to: Option<u64>) -> Option<Ownership> {
+    fn owned_by(owner: u64, epoch: u64, moving_to: Option<u64>) -> Option<Ownership> {
         Some(Ownership {
             owner: NodeId(owner),
             epoch: Epoch(epoch),
@@ -128,51 +128,54 @@ mod tests {
     }
 
     #[test]
-    fn a_shard_is_gained_asked_for_and_lost() {
-        let mut holdings = NodeShards::new(ME);
+    fn tracks_gained_leaving_and_lost_shard() {
+        let mut node_shards = NodeShards::new(THIS_NODE);
         let steps = [
-            (None, OwnershipChange::Same),
-            (owned(2, 1, None), OwnershipChange::Same),
-            (owned(1, 2, None), OwnershipChange::Gained),
-            (owned(1, 2, None), OwnershipChange::Same),
-            (owned(1, 2, Some(2)), OwnershipChange::Leaving),
-            (owned(1, 2, Some(3)), OwnershipChange::Same),
-            (owned(3, 3, None), OwnershipChange::Lost),
-            (owned(1, 4, None), OwnershipChange::Gained),
+            (None, OwnershipChange::Unchanged),
+            (owned_by(2, 1, None), OwnershipChange::Unchanged),
+            (owned_by(1, 2, None), OwnershipChange::Gained),
+            (owned_by(1, 2, None), OwnershipChange::Unchanged),
+            (owned_by(1, 2, Some(2)), OwnershipChange::Leaving),
+            (owned_by(1, 2, Some(3)), OwnershipChange::Unchanged),
+            (owned_by(3, 3, None), OwnershipChange::Lost),
+            (owned_by(1, 4, None), OwnershipChange::Gained),
             // The shard moved to another node and back between two observations.
-            (owned(1, 6, None), OwnershipChange::Gained),
+            (owned_by(1, 6, None), OwnershipChange::Gained),
         ];
         for (row, (ownership, expected)) in steps.into_iter().enumerate() {
-            assert_eq!(holdings.observe(shard(7), ownership), expected, "row {row}");
+            assert_eq!(node_shards.observe(shard(7), ownership), expected, "row {row}");
         }
-        assert!(holdings.delivers(shard(7)));
+        assert!(node_shards.is_delivering(shard(7)));
     }
 
     #[test]
-    fn what_is_leaving_is_not_delivered_for() {
-        let mut holdings = NodeShards::new(ME);
-        holdings.observe(shard(1), owned(1, 5, Some(2)));
-        holdings.observe(shard(2), owned(1, 6, None));
+    fn leaving_shard_stops_delivering() {
+        let mut node_shards = NodeShards::new(THIS_NODE);
+        node_shards.observe(shard(1), owned_by(1, 5, Some(2)));
+        node_shards.observe(shard(2), owned_by(1, 6, None));
 
-        assert_eq!(holdings.leaving().collect::<Vec<_>>(), [(shard(1), Epoch(5))]);
-        assert!(!holdings.delivers(shard(1)));
-        assert_eq!(holdings.count(), 1);
+        assert_eq!(
+            node_shards.leaving_shards().collect::<Vec<_>>(),
+            [(shard(1), Epoch(5))]
+        );
+        assert!(!node_shards.is_delivering(shard(1)));
+        assert_eq!(node_shards.delivering_count(), 1);
     }
 
     #[test]
-    fn a_round_over_all_comes_back_to_the_first() {
-        let mut holdings = NodeShards::new(ME);
+    fn next_after_wraps_around() {
+        let mut node_shards = NodeShards::new(THIS_NODE);
         for number in [0, 3, 9] {
-            holdings.observe(shard(number), owned(1, 1, None));
+            node_shards.observe(shard(number), owned_by(1, 1, None));
         }
 
         let mut at = None;
-        let mut met = Vec::new();
+        let mut visited = Vec::new();
         for _ in 0..4 {
-            at = holdings.next_after(at);
-            met.extend(at);
+            at = node_shards.next_after(at);
+            visited.extend(at);
         }
 
-        assert_eq!(met, [shard(0), shard(3), shard(9), shard(0)]);
+        assert_eq!(visited, [shard(0), shard(3), shard(9), shard(0)]);
     }
 }

@@ -13,22 +13,27 @@ use pushrail_model::shard::{Partition, ShardId};
 use crate::shards::slots::SlotCounts;
 use crate::shards::spread::spread_extras;
 
-/// Returns the shards that should move, with their new nodes. `at` maps each shard to its owner, or to its next owner
-/// if it is already being moved. A shard is unassigned if it is missing from `at` or its node is not live.
-pub fn plan(live: &BTreeSet<NodeId>, at: &BTreeMap<ShardId, NodeId>) -> BTreeMap<ShardId, NodeId> {
+/// Returns the shards that should move, with their new nodes. `assignment` maps each shard to its owner, or to its next owner
+/// if it is already being moved. A shard is unassigned if it is missing from `assignment` or its node is not live.
+pub fn plan_moves(
+    live: &BTreeSet<NodeId>,
+    assignment: &BTreeMap<ShardId, NodeId>,
+) -> BTreeMap<ShardId, NodeId> {
     let nodes: Vec<NodeId> = live.iter().copied().collect();
     if nodes.is_empty() {
         return BTreeMap::new();
     }
     let mut partitions: BTreeMap<Partition, PartitionShards> = BTreeMap::new();
     for shard in ShardId::all() {
-        let shards_of = partitions
+        let partition_shards = partitions
             .entry(shard.partition())
-            .or_insert_with(|| PartitionShards::of(nodes.len()));
-        let place = at.get(&shard).and_then(|node| nodes.binary_search(node).ok());
-        match place.and_then(|place| shards_of.by_node.get_mut(place)) {
+            .or_insert_with(|| PartitionShards::new(nodes.len()));
+        let index = assignment
+            .get(&shard)
+            .and_then(|node| nodes.binary_search(node).ok());
+        match index.and_then(|index| partition_shards.by_node.get_mut(index)) {
             Some(shards) => shards.push(shard),
-            None => shards_of.unassigned.push(shard),
+            None => partition_shards.unassigned.push(shard),
         }
     }
 
@@ -40,9 +45,9 @@ pub fn plan(live: &BTreeSet<NodeId>, at: &BTreeMap<ShardId, NodeId>) -> BTreeMap
     // node that already has more than `base` saves a move.
     let keeps: Vec<Vec<bool>> = partitions
         .values()
-        .map(|shards_of| {
-            let base = shards_of.slots() / nodes.len();
-            shards_of
+        .map(|partition_shards| {
+            let base = partition_shards.shard_count() / nodes.len();
+            partition_shards
                 .by_node
                 .iter()
                 .map(|shards| shards.len() > base)
@@ -51,15 +56,15 @@ pub fn plan(live: &BTreeSet<NodeId>, at: &BTreeMap<ShardId, NodeId>) -> BTreeMap
         .collect();
     let extras: Vec<usize> = partitions
         .values()
-        .map(|shards_of| shards_of.slots() % nodes.len())
+        .map(|partition_shards| partition_shards.shard_count() % nodes.len())
         .collect();
     let spread = spread_extras(&keeps, &extras, nodes.len());
 
-    let mut slots = SlotCounts::of(at);
+    let mut slots = SlotCounts::from_assignment(assignment);
     partitions
         .values()
         .zip(&spread)
-        .flat_map(|(shards_of, extra)| shards_of.moves(&nodes, extra, &mut slots))
+        .flat_map(|(partition_shards, extra)| partition_shards.balancing_moves(&nodes, extra, &mut slots))
         .collect()
 }
 
@@ -69,13 +74,13 @@ fn is_even(partitions: &BTreeMap<Partition, PartitionShards>, nodes: usize) -> b
     let differ_by_one =
         |counts: &[usize]| counts.iter().max() <= counts.iter().min().map(|min| min + 1).as_ref();
     let mut totals = vec![0; nodes];
-    partitions.values().all(|shards_of| {
-        let counts: Vec<usize> = shards_of.by_node.iter().map(Vec::len).collect();
+    partitions.values().all(|partition_shards| {
+        let counts: Vec<usize> = partition_shards.by_node.iter().map(Vec::len).collect();
         totals
             .iter_mut()
             .zip(&counts)
             .for_each(|(total, count)| *total += count);
-        shards_of.unassigned.is_empty() && differ_by_one(&counts)
+        partition_shards.unassigned.is_empty() && differ_by_one(&counts)
     }) && differ_by_one(&totals)
 }
 
@@ -86,44 +91,52 @@ struct PartitionShards {
 }
 
 impl PartitionShards {
-    fn of(nodes: usize) -> Self {
+    fn new(nodes: usize) -> Self {
         Self {
             by_node: vec![Vec::new(); nodes],
             unassigned: Vec::new(),
         }
     }
 
-    fn slots(&self) -> usize {
+    fn shard_count(&self) -> usize {
         self.unassigned.len() + self.by_node.iter().map(Vec::len).sum::<usize>()
     }
 
     /// Moves surplus and unassigned shards to the nodes that have too few shards.
-    fn moves(&self, nodes: &[NodeId], extra: &[bool], slots: &mut SlotCounts) -> Vec<(ShardId, NodeId)> {
-        let base = self.slots() / nodes.len();
-        let target = |place: usize| base + usize::from(extra.get(place).copied().unwrap_or(false));
+    fn balancing_moves(
+        &self,
+        nodes: &[NodeId],
+        extra: &[bool],
+        slots: &mut SlotCounts,
+    ) -> Vec<(ShardId, NodeId)> {
+        let base = self.shard_count() / nodes.len();
+        let target = |index: usize| base + usize::from(extra.get(index).copied().unwrap_or(false));
         let mut surplus = self.unassigned.clone();
         let mut lacking = Vec::new();
-        for (place, (shards, node)) in self.by_node.iter().zip(nodes).enumerate() {
+        for (index, (shards, node)) in self.by_node.iter().zip(nodes).enumerate() {
             let mut shards = shards.clone();
             shards.sort_by_key(|shard| slots.get(*shard, *node));
-            for shard in shards.iter().skip(target(place)) {
+            for shard in shards.iter().skip(target(index)) {
                 slots.remove(*shard, *node);
                 surplus.push(*shard);
             }
             lacking.extend(std::iter::repeat_n(
                 *node,
-                target(place).saturating_sub(shards.len()),
+                target(index).saturating_sub(shards.len()),
             ));
         }
         let mut moves = Vec::with_capacity(surplus.len());
         // Repeatedly pair a surplus shard with a node that has too few shards. Prefer the node that owns the fewest
         // shards with the same slot, relative to the other nodes.
-        while let Some((_, of_surplus, of_lacking)) = (0..surplus.len())
+        while let Some((_, surplus_index, lacking_index)) = (0..surplus.len())
             .flat_map(|shard| (0..lacking.len()).map(move |node| (shard, node)))
             .map(|(shard, node)| (slots.excess(surplus[shard], lacking[node], nodes), shard, node))
             .min()
         {
-            let (shard, node) = (surplus.swap_remove(of_surplus), lacking.swap_remove(of_lacking));
+            let (shard, node) = (
+                surplus.swap_remove(surplus_index),
+                lacking.swap_remove(lacking_index),
+            );
             slots.add(shard, node);
             moves.push((shard, node));
         }
@@ -141,11 +154,11 @@ mod tests {
         numbers.into_iter().map(NodeId).collect()
     }
 
-    fn apply(at: &mut BTreeMap<ShardId, NodeId>, moves: &BTreeMap<ShardId, NodeId>) {
-        at.extend(moves);
+    fn apply_moves(assignment: &mut BTreeMap<ShardId, NodeId>, moves: &BTreeMap<ShardId, NodeId>) {
+        assignment.extend(moves);
     }
 
-    fn count<'a>(nodes: impl Iterator<Item = &'a NodeId>, live: &BTreeSet<NodeId>) -> Vec<usize> {
+    fn shards_per_node<'a>(nodes: impl Iterator<Item = &'a NodeId>, live: &BTreeSet<NodeId>) -> Vec<usize> {
         let mut counts: BTreeMap<NodeId, usize> = live.iter().map(|node| (*node, 0)).collect();
         for node in nodes {
             *counts.get_mut(node).expect("only live members hold shards") += 1;
@@ -157,68 +170,71 @@ mod tests {
         counts.iter().max().unwrap() - counts.iter().min().unwrap() <= 1
     }
 
-    fn assert_even(at: &BTreeMap<ShardId, NodeId>, live: &BTreeSet<NodeId>) {
-        assert_eq!(at.len(), usize::from(SHARDS));
-        assert!(is_even(&count(at.values(), live)), "all shards");
+    fn assert_even(assignment: &BTreeMap<ShardId, NodeId>, live: &BTreeSet<NodeId>) {
+        assert_eq!(assignment.len(), usize::from(SHARDS));
+        assert!(is_even(&shards_per_node(assignment.values(), live)), "all shards");
         for partition in ShardId::all().map(ShardId::partition) {
-            let of = at
+            let owners = assignment
                 .iter()
                 .filter(|(shard, _)| shard.partition() == partition)
                 .map(|(_, node)| node);
-            assert!(is_even(&count(of, live)), "partition {partition}");
+            assert!(is_even(&shards_per_node(owners, live)), "partition {partition}");
         }
     }
 
     #[test]
-    fn the_first_plan_spreads_everything() {
+    fn first_plan_assigns_all_shards_evenly() {
         for size in 1..=7 {
             let live = nodes(1..=size);
-            let mut at = BTreeMap::new();
+            let mut assignment = BTreeMap::new();
 
-            let moves = plan(&live, &at);
-            apply(&mut at, &moves);
+            let moves = plan_moves(&live, &assignment);
+            apply_moves(&mut assignment, &moves);
 
             assert_eq!(moves.len(), usize::from(SHARDS));
-            assert_even(&at, &live);
-            assert!(plan(&live, &at).is_empty(), "and then there is nothing to do");
+            assert_even(&assignment, &live);
+            assert!(
+                plan_moves(&live, &assignment).is_empty(),
+                "and then there is nothing to do"
+            );
         }
     }
 
     #[test]
-    fn a_lost_node_moves_its_own_shards_and_no_others_and_gets_a_fair_share_back() {
+    fn node_loss_and_return_move_only_its_share() {
         let all = nodes(1..=3);
-        let mut at = plan(&all, &BTreeMap::new());
-        let lost = at.values().filter(|node| **node == NodeId(2)).count();
-        let left = nodes([1, 3]);
+        let mut assignment = plan_moves(&all, &BTreeMap::new());
+        let lost = assignment.values().filter(|node| **node == NodeId(2)).count();
+        let survivors = nodes([1, 3]);
 
-        let away = plan(&left, &at);
-        apply(&mut at, &away);
+        let away = plan_moves(&survivors, &assignment);
+        apply_moves(&mut assignment, &away);
 
         assert_eq!(away.len(), lost);
-        assert_even(&at, &left);
+        assert_even(&assignment, &survivors);
 
-        let back = plan(&all, &at);
-        apply(&mut at, &back);
+        let back = plan_moves(&all, &assignment);
+        apply_moves(&mut assignment, &back);
 
         // A third of the shards move, which is the minimum for an even distribution.
         assert!(back.values().all(|node| *node == NodeId(2)));
         assert!((341..=342).contains(&back.len()), "{}", back.len());
-        assert_even(&at, &all);
+        assert_even(&assignment, &all);
     }
 
     #[test]
-    fn nobody_live_means_no_moves() {
-        assert!(plan(&BTreeSet::new(), &BTreeMap::new()).is_empty());
+    fn no_moves_without_live_nodes() {
+        assert!(plan_moves(&BTreeSet::new(), &BTreeMap::new()).is_empty());
     }
 
     /// Returns the number of moves needed to balance each partition separately, which is a lower bound for any plan.
-    fn least(at: &BTreeMap<ShardId, NodeId>, live: &BTreeSet<NodeId>) -> usize {
+    fn moves_lower_bound(assignment: &BTreeMap<ShardId, NodeId>, live: &BTreeSet<NodeId>) -> usize {
         let mut total = 0;
         for number in 0..pushrail_model::shard::PARTITIONS {
             let mut counts: BTreeMap<NodeId, usize> = live.iter().map(|node| (*node, 0)).collect();
             let mut unassigned = 0;
             for shard in ShardId::all().filter(|shard| shard.partition().number() == number) {
-                match at.get(&shard).and_then(|node| counts.get_mut(node)) {
+                match assignment.get(&shard).and_then(|node| counts.get_mut(node)) {
                     Some(count) => *count += 1,
                     None => unassigned += 1,
                 }
@@ -235,28 +251,28 @@ mod tests {
         #![proptest_config(proptest::prelude::ProptestConfig::with_cases(64))]
 
         #[test]
-        fn from_anywhere_a_plan_is_even_live_and_close_to_the_least(
+        fn any_plan_is_even_and_near_minimal(
             size in 1_u64..6,
             owners in proptest::collection::vec(0_u64..8, usize::from(SHARDS)),
         ) {
             let live = nodes(1..=size);
-            let mut at: BTreeMap<ShardId, NodeId> = ShardId::all()
+            let mut assignment: BTreeMap<ShardId, NodeId> = ShardId::all()
                 .zip(owners)
                 .filter(|(_, owner)| *owner > 0)
                 .map(|(shard, owner)| (shard, NodeId(owner)))
                 .collect();
-            let least = least(&at, &live);
+            let least = moves_lower_bound(&assignment, &live);
 
-            let moves = plan(&live, &at);
-            let needless = moves.iter().filter(|(shard, node)| at.get(shard) == Some(node)).count();
-            apply(&mut at, &moves);
+            let moves = plan_moves(&live, &assignment);
+            let needless = moves.iter().filter(|(shard, node)| assignment.get(shard) == Some(node)).count();
+            apply_moves(&mut assignment, &moves);
 
-            assert_even(&at, &live);
+            assert_even(&assignment, &live);
             assert_eq!(needless, 0);
             assert!(moves.len() >= least);
             // Balancing across all partitions costs at most one more move per partition.
             assert!(moves.len() <= least + 64, "{} of at least {least}", moves.len());
-            assert!(plan(&live, &at).is_empty());
+            assert!(plan_moves(&live, &assignment).is_empty());
         }
     }
 }

@@ -14,21 +14,23 @@ use pushrail_model::shard::{SLOTS, ShardId};
 const DIFFERENCE_MAX: i32 = 3;
 
 /// Two shards of one partition that exchange owners. Each shard is paired with its new owner.
-pub(crate) type Swap = [(ShardId, NodeId); 2];
+pub(crate) type ShardSwap = [(ShardId, NodeId); 2];
 
 /// The number of shards of each slot that each node has.
 pub(crate) struct SlotCounts(BTreeMap<NodeId, [i32; SLOTS as usize]>);
 
 impl SlotCounts {
-    pub(crate) fn of(at: &BTreeMap<ShardId, NodeId>) -> Self {
+    pub(crate) fn from_assignment(assignment: &BTreeMap<ShardId, NodeId>) -> Self {
         let mut counts = Self(BTreeMap::new());
-        at.iter().for_each(|(shard, node)| counts.add(*shard, *node));
+        assignment
+            .iter()
+            .for_each(|(shard, node)| counts.add(*shard, *node));
         counts
     }
 
     /// Returns how many shards `node` owns that have the same slot as `shard`.
     pub(crate) fn get(&self, shard: ShardId, node: NodeId) -> i32 {
-        self.0.get(&node).map_or(0, |counts| counts[slot(shard)])
+        self.0.get(&node).map_or(0, |counts| counts[slot_index(shard)])
     }
 
     /// Considers the shards that have the same slot as `shard`. Returns a measure of how many more of them `node` owns
@@ -39,43 +41,43 @@ impl SlotCounts {
     }
 
     pub(crate) fn add(&mut self, shard: ShardId, node: NodeId) {
-        self.0.entry(node).or_default()[slot(shard)] += 1;
+        self.0.entry(node).or_default()[slot_index(shard)] += 1;
     }
 
     pub(crate) fn remove(&mut self, shard: ShardId, node: NodeId) {
-        self.0.entry(node).or_default()[slot(shard)] -= 1;
+        self.0.entry(node).or_default()[slot_index(shard)] -= 1;
     }
 
     /// Whether the shards in the slot of `shard` are spread evenly enough over the nodes.
     fn is_even(&self, shard: ShardId) -> bool {
-        let counts = self.0.values().map(|counts| counts[slot(shard)]);
+        let counts = self.0.values().map(|counts| counts[slot_index(shard)]);
         counts.clone().max().unwrap_or(0) - counts.min().unwrap_or(0) <= DIFFERENCE_MAX
     }
 }
 
-fn slot(shard: ShardId) -> usize {
+fn slot_index(shard: ShardId) -> usize {
     usize::from(shard.number() % u16::from(SLOTS))
 }
 
 /// Returns up to `swaps_max` swaps that improve the slots whose shards are unevenly spread over the nodes. The shards
-/// in `fixed` are never moved.
+/// in `pinned` are never moved.
 ///
 /// Each swap lowers the sum of the squares of the counts in `SlotCounts`, so repeated calls eventually return no swaps.
-pub(crate) fn spread(
-    at: &BTreeMap<ShardId, NodeId>,
-    fixed: &BTreeSet<ShardId>,
+pub(crate) fn plan_swaps(
+    assignment: &BTreeMap<ShardId, NodeId>,
+    pinned: &BTreeSet<ShardId>,
     swaps_max: usize,
-) -> Vec<Swap> {
-    let mut counts = SlotCounts::of(at);
+) -> Vec<ShardSwap> {
+    let mut counts = SlotCounts::from_assignment(assignment);
     if ShardId::all()
         .take(SLOTS.into())
         .all(|shard| counts.is_even(shard))
     {
         return Vec::new();
     }
-    let movable = at.iter().filter(|(shard, _)| !fixed.contains(shard));
+    let movable = assignment.iter().filter(|(shard, _)| !pinned.contains(shard));
     let movable: Vec<(ShardId, NodeId)> = movable.map(|(shard, node)| (*shard, *node)).collect();
-    let partitions = movable.chunk_by(|one, next| one.0.partition() == next.0.partition());
+    let partitions = movable.chunk_by(|first, next| first.0.partition() == next.0.partition());
     let mut partitions: Vec<Vec<(ShardId, NodeId)>> = partitions.map(<[_]>::to_vec).collect();
     let mut swaps = Vec::new();
     // Each round makes the best swap of every partition.
@@ -84,15 +86,15 @@ pub(crate) fn spread(
             if swaps.len() == swaps_max {
                 return swaps;
             }
-            let Some([(one, here), (other, there)]) = best_pair(shards, &counts) else {
+            let Some([(first, first_node), (other, other_node)]) = best_swap(shards, &counts) else {
                 continue;
             };
-            shards.retain(|(shard, _)| ![one, other].contains(shard));
-            for (shard, from, to) in [(one, here, there), (other, there, here)] {
+            shards.retain(|(shard, _)| ![first, other].contains(shard));
+            for (shard, from, to) in [(first, first_node, other_node), (other, other_node, first_node)] {
                 counts.remove(shard, from);
                 counts.add(shard, to);
             }
-            swaps.push([(one, there), (other, here)]);
+            swaps.push([(first, other_node), (other, first_node)]);
         }
     }
     swaps
@@ -100,82 +102,85 @@ pub(crate) fn spread(
 
 /// Returns the two shards whose swap improves the spread the most, each with its current node. The first shard belongs
 /// to a slot that is unevenly spread.
-fn best_pair(shards: &[(ShardId, NodeId)], counts: &SlotCounts) -> Option<[(ShardId, NodeId); 2]> {
+fn best_swap(shards: &[(ShardId, NodeId)], counts: &SlotCounts) -> Option<[(ShardId, NodeId); 2]> {
     let gain = |(shard, from): (ShardId, NodeId), to| counts.get(shard, from) - counts.get(shard, to) - 1;
     let uneven = shards.iter().filter(|(shard, _)| !counts.is_even(*shard));
-    let pairs = uneven.flat_map(|one| shards.iter().map(move |other| [*one, *other]));
-    let gains = pairs.map(|[one, other]| (gain(one, other.1) + gain(other, one.1), [one, other]));
+    let pairs = uneven.flat_map(|first| shards.iter().map(move |other| [*first, *other]));
+    let gains = pairs.map(|[first, other]| (gain(first, other.1) + gain(other, first.1), [first, other]));
     gains.filter(|(gain, _)| *gain > 0).max().map(|(_, pair)| pair)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::shards::plan::plan;
+    use crate::shards::plan::plan_moves;
 
     fn nodes(count: u64) -> BTreeSet<NodeId> {
         (1..=count).map(NodeId).collect()
     }
 
     /// Returns an assignment in which shards with the same slot are on the same node, as release 9aaaee1 assigned them.
-    fn by_slot(count: u64) -> BTreeMap<ShardId, NodeId> {
+    fn assignment_by_slot(count: u64) -> BTreeMap<ShardId, NodeId> {
         let node = |shard: ShardId| NodeId(1 + u64::from(shard.number() % 16) % count);
-        let mut at: BTreeMap<_, _> = ShardId::all().map(|shard| (shard, node(shard))).collect();
-        at.extend(plan(&nodes(count), &at));
-        at
+        let mut assignment: BTreeMap<_, _> = ShardId::all().map(|shard| (shard, node(shard))).collect();
+        assignment.extend(plan_moves(&nodes(count), &assignment));
+        assignment
     }
 
-    fn is_even(at: &BTreeMap<ShardId, NodeId>) -> bool {
-        let counts = SlotCounts::of(at);
+    fn is_even(assignment: &BTreeMap<ShardId, NodeId>) -> bool {
+        let counts = SlotCounts::from_assignment(assignment);
         ShardId::all().all(|shard| counts.is_even(shard))
     }
 
     #[test]
-    fn a_new_cluster_needs_no_swaps() {
+    fn new_cluster_needs_no_swaps() {
         for count in 1..=7 {
-            let at = plan(&nodes(count), &BTreeMap::new());
+            let assignment = plan_moves(&nodes(count), &BTreeMap::new());
 
-            assert!(is_even(&at), "{count} nodes");
-            assert_eq!(spread(&at, &BTreeSet::new(), 64), [] as [Swap; 0]);
+            assert!(is_even(&assignment), "{count} nodes");
+            assert_eq!(
+                plan_swaps(&assignment, &BTreeSet::new(), 64),
+                [] as [ShardSwap; 0]
+            );
         }
     }
 
     #[test]
-    fn few_swaps_are_needed_when_a_node_leaves_and_returns() {
+    fn node_rejoin_needs_few_swaps() {
         for count in 3..=5 {
-            let mut at = plan(&nodes(count), &BTreeMap::new());
+            let mut assignment = plan_moves(&nodes(count), &BTreeMap::new());
             for live in [count - 1, count] {
-                at.extend(plan(&nodes(live), &at));
-                let swaps = spread(&at, &BTreeSet::new(), 64);
+                assignment.extend(plan_moves(&nodes(live), &assignment));
+                let swaps = plan_swaps(&assignment, &BTreeSet::new(), 64);
 
                 assert!(
                     swaps.len() <= 16,
                     "{} swaps for {live} of {count} nodes",
                     swaps.len()
                 );
-                at.extend(swaps.into_iter().flatten());
-                assert!(is_even(&at), "{live} of {count} nodes");
+                assignment.extend(swaps.into_iter().flatten());
+                assert!(is_even(&assignment), "{live} of {count} nodes");
             }
         }
     }
 
     #[test]
-    fn swaps_spread_an_existing_cluster_and_the_plan_undoes_none() {
+    fn swaps_balance_slots_and_survive_planning() {
         for count in 2..=5 {
-            let mut at = by_slot(count);
-            let fixed: BTreeSet<ShardId> = ShardId::all().step_by(128).collect();
-            assert!(!is_even(&at));
+            let mut assignment = assignment_by_slot(count);
+            let pinned: BTreeSet<ShardId> = ShardId::all().step_by(128).collect();
+            assert!(!is_even(&assignment));
 
             for _ in 0..12 {
-                let swaps = spread(&at, &fixed, 64);
+                let swaps = plan_swaps(&assignment, &pinned, 64);
                 assert!(swaps.len() <= 64);
-                assert!(swaps.iter().flatten().all(|(shard, _)| !fixed.contains(shard)));
-                at.extend(swaps.into_iter().flatten());
-                assert!(plan(&nodes(count), &at).is_empty());
+                assert!(swaps.iter().flatten().all(|(shard, _)| !pinned.contains(shard)));
+                assignment.extend(swaps.into_iter().flatten());
+                assert!(plan_moves(&nodes(count), &assignment).is_empty());
             }
 
-            assert!(is_even(&at), "{count} nodes");
-            assert_eq!(spread(&at, &fixed, 64), [] as [Swap; 0]);
+            assert!(is_even(&assignment), "{count} nodes");
+            assert_eq!(plan_swaps(&assignment, &pinned, 64), [] as [ShardSwap; 0]);
         }
     }
 }

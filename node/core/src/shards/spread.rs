@@ -9,108 +9,108 @@
 /// of `p`, which is less than the number of nodes.
 pub(crate) fn spread_extras(keeps: &[Vec<bool>], extras: &[usize], nodes: usize) -> Vec<Vec<bool>> {
     let total: usize = extras.iter().sum();
-    let fair = total / nodes.max(1);
-    let mut flow = Flow {
+    let fair_share = total / nodes.max(1);
+    let mut flow = MinCostFlow {
         keeps,
-        given: vec![vec![false; nodes]; keeps.len()],
-        taken: vec![0; nodes],
-        fair,
+        assigned: vec![vec![false; nodes]; keeps.len()],
+        extras_per_node: vec![0; nodes],
+        fair_share,
     };
     for (partition, count) in extras.iter().enumerate() {
         for _ in 0..*count {
-            flow.give_one(partition);
+            flow.assign_extra(partition);
         }
     }
-    flow.given
+    flow.assigned
 }
 
-struct Flow<'a> {
+struct MinCostFlow<'a> {
     keeps: &'a [Vec<bool>],
-    given: Vec<Vec<bool>>,
-    taken: Vec<usize>,
-    fair: usize,
+    assigned: Vec<Vec<bool>>,
+    extras_per_node: Vec<usize>,
+    fair_share: usize,
 }
 
 /// The last step of the cheapest path to a node. The step gives that node an extra shard of `partition`, which it takes
 /// from the node `from`. If `from` is `None`, the extra shard is the one that is being assigned for the first time.
 #[derive(Clone, Copy)]
-struct Step {
+struct PathStep {
     cost: i64,
     partition: usize,
     from: Option<usize>,
 }
 
-impl Flow<'_> {
+impl MinCostFlow<'_> {
     /// The cost of giving a node more than its fair share of extra shards. It is higher than the cost of all shard
     /// moves together, so an even distribution takes priority over fewer moves.
-    const UNEVEN: i64 = 1 << 20;
+    const IMBALANCE_COST: i64 = 1 << 20;
 
-    fn gain(&self, partition: usize, node: usize) -> i64 {
+    fn assignment_cost(&self, partition: usize, node: usize) -> i64 {
         let keeps = self.keeps.get(partition).and_then(|row| row.get(node));
         -i64::from(keeps.copied().unwrap_or(false))
     }
 
-    fn has(&self, partition: usize, node: usize) -> bool {
-        self.given
+    fn is_assigned(&self, partition: usize, node: usize) -> bool {
+        self.assigned
             .get(partition)
             .and_then(|row| row.get(node))
             .copied()
             .unwrap_or(true)
     }
 
-    fn set(&mut self, partition: usize, node: usize, given: bool) {
-        if let Some(cell) = self.given.get_mut(partition).and_then(|row| row.get_mut(node)) {
-            *cell = given;
+    fn set_assigned(&mut self, partition: usize, node: usize, assigned: bool) {
+        if let Some(cell) = self.assigned.get_mut(partition).and_then(|row| row.get_mut(node)) {
+            *cell = assigned;
         }
     }
 
     /// Returns the cost of giving a node one more extra shard. The cost is zero up to the node's fair share, and high
     /// beyond that.
-    fn load(&self, node: usize) -> i64 {
-        let taken = self.taken.get(node).copied().unwrap_or(0);
-        match taken {
-            _ if taken < self.fair => 0,
-            _ if taken == self.fair => Self::UNEVEN,
-            _ => Self::UNEVEN * Self::UNEVEN,
+    fn marginal_cost(&self, node: usize) -> i64 {
+        let extras_per_node = self.extras_per_node.get(node).copied().unwrap_or(0);
+        match extras_per_node {
+            _ if extras_per_node < self.fair_share => 0,
+            _ if extras_per_node == self.fair_share => Self::IMBALANCE_COST,
+            _ => Self::IMBALANCE_COST * Self::IMBALANCE_COST,
         }
     }
 
     /// Assigns one extra shard of `partition` at the lowest cost. Earlier assignments are changed if that is cheaper.
-    fn give_one(&mut self, partition: usize) {
+    fn assign_extra(&mut self, partition: usize) {
         let steps = self.cheapest_steps(partition);
-        let end = (0..self.taken.len())
+        let end = (0..self.extras_per_node.len())
             .filter_map(|node| {
                 let step = steps.get(node).copied().flatten()?;
-                Some((step.cost + self.load(node), node))
+                Some((step.cost + self.marginal_cost(node), node))
             })
             .min()
             .map(|(_, node)| node);
         let Some(end) = end else {
             return;
         };
-        if let Some(taken) = self.taken.get_mut(end) {
-            *taken += 1;
+        if let Some(extras_per_node) = self.extras_per_node.get_mut(end) {
+            *extras_per_node += 1;
         }
         let mut node = Some(end);
         while let Some(here) = node {
             let Some(step) = steps.get(here).copied().flatten() else {
                 break;
             };
-            self.set(step.partition, here, true);
+            self.set_assigned(step.partition, here, true);
             if let Some(from) = step.from {
-                self.set(step.partition, from, false);
+                self.set_assigned(step.partition, from, false);
             }
             node = step.from;
         }
     }
 
-    fn cheapest_steps(&self, giver: usize) -> Vec<Option<Step>> {
-        let nodes = self.taken.len();
-        let mut steps: Vec<Option<Step>> = (0..nodes)
+    fn cheapest_steps(&self, source_partition: usize) -> Vec<Option<PathStep>> {
+        let nodes = self.extras_per_node.len();
+        let mut steps: Vec<Option<PathStep>> = (0..nodes)
             .map(|node| {
-                (!self.has(giver, node)).then(|| Step {
-                    cost: self.gain(giver, node),
-                    partition: giver,
+                (!self.is_assigned(source_partition, node)).then(|| PathStep {
+                    cost: self.assignment_cost(source_partition, node),
+                    partition: source_partition,
                     from: None,
                 })
             })
@@ -122,12 +122,13 @@ impl Flow<'_> {
                 let Some(reached) = steps.get(from).copied().flatten() else {
                     continue;
                 };
-                for partition in (0..self.given.len()).filter(|p| self.has(*p, from)) {
-                    for to in (0..nodes).filter(|to| !self.has(partition, *to)) {
-                        let cost = reached.cost - self.gain(partition, from) + self.gain(partition, to);
+                for partition in (0..self.assigned.len()).filter(|p| self.is_assigned(*p, from)) {
+                    for to in (0..nodes).filter(|to| !self.is_assigned(partition, *to)) {
+                        let cost = reached.cost - self.assignment_cost(partition, from)
+                            + self.assignment_cost(partition, to);
                         let slot = steps.get_mut(to);
                         if let Some(slot) = slot.filter(|slot| slot.is_none_or(|step| cost < step.cost)) {
-                            *slot = Some(Step {
+                            *slot = Some(PathStep {
                                 cost,
                                 partition,
                                 from: Some(from),
@@ -150,9 +151,14 @@ mod tests {
     use super::*;
 
     /// Finds by brute force the largest number of moves that an even distribution of the extra shards can save.
-    fn best(keeps: &[Vec<bool>], extras: &[usize], nodes: usize, taken: &mut Vec<usize>) -> Option<usize> {
+    fn brute_force_max_savings(
+        keeps: &[Vec<bool>],
+        extras: &[usize],
+        nodes: usize,
+        extras_per_node: &mut Vec<usize>,
+    ) -> Option<usize> {
         let Some((row, rest)) = keeps.split_first() else {
-            let even = taken.iter().max()? - taken.iter().min()? <= 1;
+            let even = extras_per_node.iter().max()? - extras_per_node.iter().min()? <= 1;
             return even.then_some(0);
         };
         (0_u32..1 << nodes)
@@ -160,11 +166,11 @@ mod tests {
             .filter_map(|choice| {
                 let chosen: Vec<usize> = (0..nodes).filter(|node| choice >> node & 1 == 1).collect();
                 for node in &chosen {
-                    taken[*node] += 1;
+                    extras_per_node[*node] += 1;
                 }
-                let saved = best(rest, &extras[1..], nodes, taken);
+                let saved = brute_force_max_savings(rest, &extras[1..], nodes, extras_per_node);
                 for node in &chosen {
-                    taken[*node] -= 1;
+                    extras_per_node[*node] -= 1;
                 }
                 Some(saved? + chosen.iter().filter(|node| row[**node]).count())
             })
@@ -173,7 +179,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn no_even_spread_saves_more_moves(
+        fn spread_matches_brute_force_optimum(
             nodes in 2_usize..5,
             seed in proptest::collection::vec((proptest::collection::vec(proptest::bool::ANY, 4), 0_usize..4), 1..6),
         ) {
@@ -185,16 +191,16 @@ mod tests {
             let saved: usize = spread
                 .iter()
                 .zip(&keeps)
-                .map(|(given, keeps)| given.iter().zip(keeps).filter(|(given, keeps)| **given && **keeps).count())
+                .map(|(assigned, keeps)| assigned.iter().zip(keeps).filter(|(assigned, keeps)| **assigned && **keeps).count())
                 .sum();
-            for (given, extra) in spread.iter().zip(&extras) {
-                assert_eq!(given.iter().filter(|given| **given).count(), *extra);
+            for (assigned, extra) in spread.iter().zip(&extras) {
+                assert_eq!(assigned.iter().filter(|assigned| **assigned).count(), *extra);
             }
-            let taken: Vec<usize> = (0..nodes)
-                .map(|node| spread.iter().filter(|given| given[node]).count())
+            let extras_per_node: Vec<usize> = (0..nodes)
+                .map(|node| spread.iter().filter(|assigned| assigned[node]).count())
                 .collect();
-            assert!(taken.iter().max().unwrap() - taken.iter().min().unwrap() <= 1, "{taken:?}");
-            assert_eq!(Some(saved), best(&keeps, &extras, nodes, &mut vec![0; nodes]));
+            assert!(extras_per_node.iter().max().unwrap() - extras_per_node.iter().min().unwrap() <= 1, "{extras_per_node:?}");
+            assert_eq!(Some(saved), brute_force_max_savings(&keeps, &extras, nodes, &mut vec![0; nodes]));
         }
     }
 }

@@ -7,18 +7,18 @@ use openidconnect::{ClientId, IssuerUrl, Nonce};
 use pushrail_model::json;
 use serde_json::{Map, Value};
 
-use crate::sign_on::error::{ProviderError, printable};
+use crate::sign_on::error::{ProviderError, sanitize_message};
 
 /// The maximum length of a subject, as OpenID Connect defines it.
 const SUBJECT_BYTES_MAX: usize = 255;
-const VERIFY: &str = "verify the ID token";
+const ACTION_VERIFY: &str = "verify the ID token";
 
 /// The claims of an ID token or of a response from the UserInfo endpoint.
 pub(super) type Claims = Map<String, Value>;
 
 /// What the provider reports about a person.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Identity {
+pub(super) struct OidcIdentity {
     pub(super) subject: String,
     /// The email address, or empty. It is only logged, because a subject alone often means nothing to an operator.
     pub(super) email: String,
@@ -29,7 +29,7 @@ pub(super) struct Identity {
 }
 
 /// Verifies an ID token's signature, issuer, audience, expiry and nonce, and returns its claims.
-pub(super) fn verify(
+pub(super) fn verify_id_token(
     token: &CoreIdToken,
     issuer: &IssuerUrl,
     client_id: &str,
@@ -42,42 +42,43 @@ pub(super) fn verify(
             .allow_any_alg()
             .set_other_audience_verifier_fn(|_| true);
     let verified = token.claims(&verifier, &Nonce::new(nonce.to_owned()));
-    let verified = verified.map_err(|error| ProviderError::new(VERIFY, &error))?;
+    let verified = verified.map_err(|error| ProviderError::new(ACTION_VERIFY, &error))?;
     // Other audiences are acceptable only if the token was issued to this client.
     let is_ours = match verified.authorized_party() {
         Some(party) => party.as_str() == client_id,
         None => verified.audiences().len() == 1,
     };
     if !is_ours {
-        return Err(ProviderError::because(
-            VERIFY,
+        return Err(ProviderError::with_reason(
+            ACTION_VERIFY,
             "its claim azp is not sign_on.client_id",
         ));
     }
     // The groups can be in any claim, so read the verified payload again, without a fixed structure.
     let text = token.to_string();
     let payload = URL_SAFE_NO_PAD.decode(text.split('.').nth(1).unwrap_or_default());
-    json::parse_object(payload.unwrap_or_default()).map_err(|error| ProviderError::new(VERIFY, &error))
+    json::parse_object(payload.unwrap_or_default()).map_err(|error| ProviderError::new(ACTION_VERIFY, &error))
 }
 
 /// Reads an identity whose groups are in the claim `groups_claim`.
-pub(super) fn identity(claims: &Claims, groups_claim: &str) -> Result<Identity, ProviderError> {
+pub(super) fn parse_identity(claims: &Claims, groups_claim: &str) -> Result<OidcIdentity, ProviderError> {
     let text = |name: &str| claims.get(name).and_then(Value::as_str).unwrap_or_default();
     let subject = text("sub");
     if !(1..=SUBJECT_BYTES_MAX).contains(&subject.len()) || subject.contains(char::is_control) {
-        let why = format!("the claim sub must have 1 to {SUBJECT_BYTES_MAX} bytes and no control characters");
-        return Err(ProviderError::because("identify the person", &why));
+        let reason =
+            format!("the claim sub must have 1 to {SUBJECT_BYTES_MAX} bytes and no control characters");
+        return Err(ProviderError::with_reason("identify the person", &reason));
     }
     let elsewhere = claims.get("_claim_names");
-    Ok(Identity {
+    Ok(OidcIdentity {
         subject: subject.to_owned(),
-        email: printable(text("email")),
-        groups: groups(claims, groups_claim),
+        email: sanitize_message(text("email")),
+        groups: parse_groups(claims, groups_claim),
         has_too_many_groups: elsewhere.is_some_and(|names| names.get(groups_claim).is_some()),
     })
 }
 
-fn groups(claims: &Claims, name: &str) -> Option<Vec<String>> {
+fn parse_groups(claims: &Claims, name: &str) -> Option<Vec<String>> {
     // Many providers let people enter any address, so only a verified one may grant a role.
     let is_verified = claims
         .get("email_verified")
@@ -112,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn groups_are_read_in_the_forms_that_providers_use() {
+    fn parses_common_group_claim_formats() {
         let url = "https://example.com/groups";
         for (name, claims, expected) in [
             ("groups", json!({"groups": ["a", 7, "b"]}), Some("a|b")),
@@ -138,7 +139,7 @@ mod tests {
             ("email", json!({"email": "a@b", "email_verified": false}), None),
             ("email", json!({"email": "a@b"}), None),
         ] {
-            let found = groups(claims.as_object().unwrap(), name);
+            let found = parse_groups(claims.as_object().unwrap(), name);
 
             assert_eq!(
                 found.map(|found| found.join("|")).as_deref(),
@@ -149,13 +150,13 @@ mod tests {
     }
 
     #[test]
-    fn a_subject_must_be_one_short_line() {
+    fn subject_must_be_one_short_line() {
         let is_accepted =
-            |subject: Value| identity(json!({"sub": subject}).as_object().unwrap(), "groups").is_ok();
+            |subject: Value| parse_identity(json!({"sub": subject}).as_object().unwrap(), "groups").is_ok();
 
         assert!(is_accepted(json!("auth0|5f7c")) && is_accepted(json!("a".repeat(255))));
-        for wrong in [json!(""), json!(7), json!("a\nb"), json!("a".repeat(256))] {
-            assert!(!is_accepted(wrong.clone()), "{wrong}");
+        for invalid in [json!(""), json!(7), json!("a\nb"), json!("a".repeat(256))] {
+            assert!(!is_accepted(invalid.clone()), "{invalid}");
         }
     }
 }

@@ -31,11 +31,11 @@ pub(super) enum RequestError {
 }
 
 /// Sends requests to the provider. The caller limits their time.
-pub(super) struct Client(reqwest::Client);
+pub(super) struct OidcHttpClient(reqwest::Client);
 
-impl Client {
+impl OidcHttpClient {
     pub(super) fn new(config: &SignOnConfig) -> Result<Self, SetupError> {
-        let roots = config.ca_file.as_deref().map(certificates).transpose()?;
+        let roots = config.ca_file.as_deref().map(load_certificates).transpose()?;
         let mut builder = reqwest::Client::builder()
             .tls_backend_preconfigured(trust::tls_config(roots.unwrap_or_default())?)
             .user_agent("pushrail")
@@ -60,13 +60,13 @@ impl Client {
         }
         let response = request.send().await?;
         match response.status() {
-            StatusCode::OK => body(response).await,
+            StatusCode::OK => read_limited_body(response).await,
             status => Err(RequestError::Status(status)),
         }
     }
 }
 
-impl<'c> AsyncHttpClient<'c> for Client {
+impl<'c> AsyncHttpClient<'c> for OidcHttpClient {
     type Error = RequestError;
     type Future = BoxFuture<'c, Result<HttpResponse, RequestError>>;
 
@@ -78,7 +78,7 @@ impl<'c> AsyncHttpClient<'c> for Client {
             if ![200, 400, 401, 403].contains(&status.as_u16()) {
                 return Err(RequestError::Status(status));
             }
-            let mut complete = HttpResponse::new(body(response).await?);
+            let mut complete = HttpResponse::new(read_limited_body(response).await?);
             *complete.status_mut() = status;
             *complete.headers_mut() = headers;
             Ok(complete)
@@ -86,7 +86,7 @@ impl<'c> AsyncHttpClient<'c> for Client {
     }
 }
 
-async fn body(mut response: reqwest::Response) -> Result<Vec<u8>, RequestError> {
+async fn read_limited_body(mut response: reqwest::Response) -> Result<Vec<u8>, RequestError> {
     let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await? {
         if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
@@ -97,15 +97,15 @@ async fn body(mut response: reqwest::Response) -> Result<Vec<u8>, RequestError> 
     Ok(body)
 }
 
-fn certificates(path: &Path) -> Result<Vec<Vec<u8>>, SetupError> {
-    let unusable = |why: String| SetupError::File {
+fn load_certificates(path: &Path) -> Result<Vec<Vec<u8>>, SetupError> {
+    let file_error = |reason: String| SetupError::File {
         key: "sign_on.ca_file",
         path: path.to_owned(),
-        why,
+        reason,
     };
-    let pem = text_file::read(path).map_err(|error| unusable(error.to_string()))?;
+    let pem = text_file::read(path).map_err(|error| file_error(error.to_string()))?;
     let found = trust::parse_certificates(&pem)
         .ok()
         .filter(|found| !found.is_empty());
-    found.ok_or_else(|| unusable("expected certificates in PEM format".to_owned()))
+    found.ok_or_else(|| file_error("expected certificates in PEM format".to_owned()))
 }

@@ -5,7 +5,7 @@ use std::error::Error;
 
 use tonic::{Code, Status};
 
-use crate::telemetry::chain;
+use crate::telemetry::error_chain;
 
 /// The maximum number of characters of a provider's message that are logged or shown.
 const MESSAGE_CHARS_MAX: usize = 400;
@@ -58,27 +58,27 @@ impl From<SignOnError> for Status {
 
 /// A request to the provider failed, or its response was rejected.
 #[derive(Debug, thiserror::Error)]
-#[error("failed to {action}: {why}")]
+#[error("failed to {action}: {reason}")]
 pub(super) struct ProviderError {
     action: &'static str,
-    why: String,
+    reason: String,
 }
 
 impl ProviderError {
     pub(super) fn new(action: &'static str, cause: &dyn Error) -> Self {
-        Self::because(action, &chain(cause))
+        Self::with_reason(action, &error_chain(cause))
     }
 
-    pub(super) fn because(action: &'static str, why: &str) -> Self {
+    pub(super) fn with_reason(action: &'static str, reason: &str) -> Self {
         Self {
             action,
-            why: printable(why),
+            reason: sanitize_message(reason),
         }
     }
 }
 
 /// Shortens untrusted text to one line of limited length.
-pub(super) fn printable(text: &str) -> String {
+pub(super) fn sanitize_message(text: &str) -> String {
     let chars = text.chars().map(|c| if c.is_control() { ' ' } else { c });
     chars.take(MESSAGE_CHARS_MAX).collect()
 }

@@ -8,7 +8,7 @@ use pushrail_fuzzer::Fuzzer;
 use pushrail_model::json;
 use url::Url;
 
-use crate::sign_on::pending::Pending;
+use crate::sign_on::pending::PendingSignIn;
 use crate::sign_on::pending::tests::keyring;
 use crate::sign_on::{claims, provider};
 
@@ -21,24 +21,27 @@ const DISCOVERY: &str = r#"{"issuer":"https://id.example/","authorization_endpoi
     "id_token_signing_alg_values_supported":["RS256"]}"#;
 
 #[test]
-fn only_the_exact_cookie_opens() {
+fn rejects_mutated_cookie() {
     let keyring = keyring(&[1]);
-    let cookie = Pending::new("/console", 0).seal(&keyring).unwrap();
+    let cookie = PendingSignIn::new("/console", 0).to_cookie(&keyring).unwrap();
 
     Fuzzer::new([&cookie]).cases(300).run_text(|text| {
-        assert_eq!(Pending::open(text, &keyring, 0).is_some(), text == cookie);
+        assert_eq!(
+            PendingSignIn::from_cookie(text, &keyring, 0).is_some(),
+            text == cookie
+        );
     });
 }
 
 #[test]
-fn no_discovery_document_leads_to_an_unencrypted_endpoint() {
+fn discovery_never_yields_plaintext_endpoint() {
     let issuer = Url::parse(ISSUER).unwrap();
-    assert!(provider::metadata(DISCOVERY.as_bytes(), &issuer).is_ok());
+    assert!(provider::parse_metadata(DISCOVERY.as_bytes(), &issuer).is_ok());
     let plain = DISCOVERY.replace("https://id.example/token", "http://localhost/token");
 
     let fuzzer = Fuzzer::new([DISCOVERY, plain.as_str()]).cases(300);
     fuzzer.memory(512 * 1024, 256).run(|document| {
-        if let Ok(metadata) = provider::metadata(document, &issuer) {
+        if let Ok(metadata) = provider::parse_metadata(document, &issuer) {
             assert_eq!(metadata.issuer().url().host_str(), Some("id.example"));
             assert!(
                 metadata
@@ -50,7 +53,7 @@ fn no_discovery_document_leads_to_an_unencrypted_endpoint() {
 }
 
 #[test]
-fn any_claims_are_parsed_within_limits_and_need_a_signature() {
+fn any_claims_are_bounded_and_need_signature() {
     let issuer = IssuerUrl::new(ISSUER.to_owned()).unwrap();
     let header = URL_SAFE_NO_PAD.encode(r#"{"alg":"none"}"#);
 
@@ -61,11 +64,12 @@ fn any_claims_are_parsed_within_limits_and_need_a_signature() {
             if let Ok(token) = format!("{header}.{}.", URL_SAFE_NO_PAD.encode(payload)).parse::<CoreIdToken>()
             {
                 assert!(
-                    claims::verify(&token, &issuer, "console", CoreJsonWebKeySet::default(), "n").is_err()
+                    claims::verify_id_token(&token, &issuer, "console", CoreJsonWebKeySet::default(), "n")
+                        .is_err()
                 );
             }
             if let Ok(parsed) = json::parse_object(payload) {
-                drop(claims::identity(&parsed, "realm.roles"));
+                drop(claims::parse_identity(&parsed, "realm.roles"));
             }
         });
 }

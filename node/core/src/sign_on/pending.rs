@@ -7,7 +7,7 @@ use pushrail_console::SIGN_ON_SECONDS_MAX;
 use crate::keyring::Keyring;
 
 /// An unfinished sign-in.
-pub(super) struct Pending {
+pub(super) struct PendingSignIn {
     /// Ties the callback to the browser that started the sign-in.
     pub(super) state: String,
     /// Ties the ID token to this sign-in.
@@ -19,7 +19,7 @@ pub(super) struct Pending {
     expires_seconds: i64,
 }
 
-impl Pending {
+impl PendingSignIn {
     pub(super) fn new(next: &str, now_seconds: i64) -> Self {
         let random = || URL_SAFE_NO_PAD.encode(rand::random::<[u8; 32]>());
         Self {
@@ -32,7 +32,7 @@ impl Pending {
     }
 
     /// Returns the value of the cookie, or `None` if this node cannot encrypt.
-    pub(super) fn seal(&self, keyring: &Keyring) -> Option<String> {
+    pub(super) fn to_cookie(&self, keyring: &Keyring) -> Option<String> {
         let plain = format!(
             "{} {} {} {} {}",
             self.expires_seconds, self.state, self.nonce, self.verifier, self.next
@@ -41,7 +41,7 @@ impl Pending {
     }
 
     /// Reads a cookie. Returns `None` if it has expired, or if no node of this cluster created it.
-    pub(super) fn open(cookie: &str, keyring: &Keyring, now_seconds: i64) -> Option<Self> {
+    pub(super) fn from_cookie(cookie: &str, keyring: &Keyring, now_seconds: i64) -> Option<Self> {
         let plain = keyring.open_sign_on(&URL_SAFE_NO_PAD.decode(cookie).ok()?.into())?;
         let mut fields = std::str::from_utf8(&plain).ok()?.splitn(5, ' ');
         let pending = Self {
@@ -60,35 +60,40 @@ pub(super) mod tests {
     use base64::engine::general_purpose::STANDARD;
 
     use super::*;
-    use crate::config::{CredentialsConfig, Hidden};
+    use crate::config::{CredentialsConfig, SecretString};
 
     /// Returns a key ring with one key for each byte.
     pub(in crate::sign_on) fn keyring(keys: &[u8]) -> Keyring {
         let entry = |byte: &u8| format!("k{byte}:{}", STANDARD.encode([*byte; 32]));
         let config = CredentialsConfig {
             keys_file: None,
-            keys: Hidden::new(keys.iter().map(entry).collect::<Vec<_>>().join(",")),
+            keys: SecretString::new(keys.iter().map(entry).collect::<Vec<_>>().join(",")),
         };
         Keyring::load(&config).unwrap()
     }
 
     #[test]
-    fn a_cookie_opens_on_any_node_with_the_key_until_it_expires() {
-        let pending = Pending::new("/console/tenants", 1000);
+    fn cookie_is_valid_on_any_node_until_expiry() {
+        let pending = PendingSignIn::new("/console/tenants", 1000);
 
-        let cookie = pending.seal(&keyring(&[1])).unwrap();
+        let cookie = pending.to_cookie(&keyring(&[1])).unwrap();
 
-        let opened = Pending::open(&cookie, &keyring(&[2, 1]), 999 + SIGN_ON_SECONDS_MAX).unwrap();
+        let opened =
+            PendingSignIn::from_cookie(&cookie, &keyring(&[2, 1]), 999 + SIGN_ON_SECONDS_MAX).unwrap();
         assert_eq!((opened.verifier, opened.next), (pending.verifier, pending.next));
-        assert!(Pending::open(&cookie, &keyring(&[1]), 1000 + SIGN_ON_SECONDS_MAX).is_none());
-        assert!(Pending::open(&cookie, &keyring(&[2]), 1000).is_none());
+        assert!(PendingSignIn::from_cookie(&cookie, &keyring(&[1]), 1000 + SIGN_ON_SECONDS_MAX).is_none());
+        assert!(PendingSignIn::from_cookie(&cookie, &keyring(&[2]), 1000).is_none());
     }
 
     #[test]
-    fn an_unencrypted_cookie_is_neither_created_nor_accepted() {
+    fn never_issues_or_accepts_plaintext_cookie() {
         let plain = URL_SAFE_NO_PAD.encode("2000 state nonce verifier /console");
 
-        assert!(Pending::open(&plain, &keyring(&[1]), 1000).is_none());
-        assert!(Pending::new("/console", 1000).seal(&keyring(&[])).is_none());
+        assert!(PendingSignIn::from_cookie(&plain, &keyring(&[1]), 1000).is_none());
+        assert!(
+            PendingSignIn::new("/console", 1000)
+                .to_cookie(&keyring(&[]))
+                .is_none()
+        );
     }
 }

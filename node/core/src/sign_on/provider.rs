@@ -13,20 +13,20 @@ use pushrail_model::json;
 use url::Url;
 
 use crate::config::mask::MASK;
-use crate::config::sign_on::{ClientAuthentication, SignOnConfig, is_protected};
-use crate::sign_on::claims::{self, Identity};
-use crate::sign_on::client::{Client, RequestError};
+use crate::config::sign_on::{ClientAuthentication, SignOnConfig, is_https_or_loopback};
+use crate::sign_on::claims::{self, OidcIdentity};
+use crate::sign_on::client::{OidcHttpClient, RequestError};
 use crate::sign_on::error::ProviderError;
-use crate::sign_on::pending::Pending;
-use crate::telemetry::chain;
+use crate::sign_on::pending::PendingSignIn;
+use crate::telemetry::error_chain;
 
-const DISCOVER: &str = "read the provider's configuration";
-const EXCHANGE: &str = "exchange the authorization code";
-const KEYS: &str = "read the provider's signing keys";
-const USER_INFO: &str = "read the groups from the UserInfo endpoint";
+const ACTION_DISCOVER: &str = "read the provider's configuration";
+const ACTION_EXCHANGE: &str = "exchange the authorization code";
+const ACTION_FETCH_KEYS: &str = "read the provider's signing keys";
+const ACTION_USER_INFO: &str = "read the groups from the UserInfo endpoint";
 
 /// The library's client, with the endpoints that discovery can provide.
-type Protocol = CoreClient<
+type OidcClient = CoreClient<
     EndpointSet,
     EndpointNotSet,
     EndpointNotSet,
@@ -36,36 +36,36 @@ type Protocol = CoreClient<
 >;
 
 /// The provider, for the duration of one step of a sign-in.
-pub(super) struct Provider<'a> {
+pub(super) struct OidcProvider<'a> {
     config: &'a SignOnConfig,
-    client: &'a Client,
+    client: &'a OidcHttpClient,
     metadata: Box<CoreProviderMetadata>,
 }
 
-impl<'a> Provider<'a> {
+impl<'a> OidcProvider<'a> {
     /// Reads the provider's discovery document.
     pub(super) async fn discover(
         config: &'a SignOnConfig,
-        client: &'a Client,
+        client: &'a OidcHttpClient,
     ) -> Result<Self, ProviderError> {
         let mut url = config.issuer.clone();
         let path = config.issuer.path().trim_end_matches('/');
         url.set_path(&format!("{path}/.well-known/openid-configuration"));
         let document = client.get(&url, None).await;
-        let document = document.map_err(|error| ProviderError::new(DISCOVER, &error))?;
+        let document = document.map_err(|error| ProviderError::new(ACTION_DISCOVER, &error))?;
         Ok(Self {
             config,
             client,
-            metadata: metadata(&document, &config.issuer)?,
+            metadata: parse_metadata(&document, &config.issuer)?,
         })
     }
 
     /// Returns the URL at which the provider asks the person to sign in.
-    pub(super) fn authorization_url(&self, pending: &Pending) -> String {
+    pub(super) fn authorization_url(&self, pending: &PendingSignIn) -> String {
         let (state, nonce) = (pending.state.clone(), pending.nonce.clone());
         let verifier = PkceCodeVerifier::new(pending.verifier.clone());
         let (url, _, _) = self
-            .protocol(None)
+            .build_oidc_client(None)
             .authorize_url(
                 CoreAuthenticationFlow::AuthorizationCode,
                 move || CsrfToken::new(state),
@@ -78,24 +78,25 @@ impl<'a> Provider<'a> {
     }
 
     /// Exchanges an authorization code for the verified identity of the person who signed in.
-    pub(super) async fn identify(
+    pub(super) async fn fetch_identity(
         &self,
         code: &str,
         secret: &str,
-        pending: &Pending,
-    ) -> Result<Identity, ProviderError> {
-        let tokens = self.exchange(code, secret, pending).await?;
+        pending: &PendingSignIn,
+    ) -> Result<OidcIdentity, ProviderError> {
+        let tokens = self.exchange_code(code, secret, pending).await?;
         let id_token = tokens.id_token();
-        let id_token =
-            id_token.ok_or_else(|| ProviderError::because(EXCHANGE, "the response has no ID token"))?;
+        let id_token = id_token
+            .ok_or_else(|| ProviderError::with_reason(ACTION_EXCHANGE, "the response has no ID token"))?;
         // Order: read the keys after the token, so that they include a key that the provider has just begun to use.
         let keys = self.client.get(self.metadata.jwks_uri().url(), None).await;
-        let keys = keys.map_err(|error| ProviderError::new(KEYS, &error))?;
+        let keys = keys.map_err(|error| ProviderError::new(ACTION_FETCH_KEYS, &error))?;
         let keys: CoreJsonWebKeySet =
-            serde_json::from_slice(&keys).map_err(|error| ProviderError::new(KEYS, &error))?;
+            serde_json::from_slice(&keys).map_err(|error| ProviderError::new(ACTION_FETCH_KEYS, &error))?;
         let issuer = self.metadata.issuer();
-        let verified = claims::verify(id_token, issuer, &self.config.client_id, keys, &pending.nonce)?;
-        let mut identity = claims::identity(&verified, &self.config.groups_claim)?;
+        let verified =
+            claims::verify_id_token(id_token, issuer, &self.config.client_id, keys, &pending.nonce)?;
+        let mut identity = claims::parse_identity(&verified, &self.config.groups_claim)?;
 
         // Some providers, such as Okta, leave the groups out of an ID token that comes with an access token.
         if identity.groups.is_none()
@@ -104,45 +105,48 @@ impl<'a> Provider<'a> {
         {
             let access_token = tokens.access_token().secret().as_str();
             let body = self.client.get(endpoint.url(), Some(access_token)).await;
-            let body = body.map_err(|error| ProviderError::new(USER_INFO, &error))?;
-            let more = json::parse_object(body).map_err(|error| ProviderError::new(USER_INFO, &error))?;
-            let more = claims::identity(&more, &self.config.groups_claim)?;
-            if more.subject != identity.subject {
-                return Err(ProviderError::because(
-                    USER_INFO,
+            let body = body.map_err(|error| ProviderError::new(ACTION_USER_INFO, &error))?;
+            let user_info =
+                json::parse_object(body).map_err(|error| ProviderError::new(ACTION_USER_INFO, &error))?;
+            let user_info = claims::parse_identity(&user_info, &self.config.groups_claim)?;
+            if user_info.subject != identity.subject {
+                return Err(ProviderError::with_reason(
+                    ACTION_USER_INFO,
                     "its subject differs from the ID token's",
                 ));
             }
-            identity.groups = more.groups;
+            identity.groups = user_info.groups;
             if identity.email.is_empty() {
-                identity.email = more.email;
+                identity.email = user_info.email;
             }
         }
         Ok(identity)
     }
 
-    async fn exchange(
+    async fn exchange_code(
         &self,
         code: &str,
         secret: &str,
-        pending: &Pending,
+        pending: &PendingSignIn,
     ) -> Result<CoreTokenResponse, ProviderError> {
-        let protocol = self.protocol(Some(ClientSecret::new(secret.to_owned())));
+        let protocol = self.build_oidc_client(Some(ClientSecret::new(secret.to_owned())));
         let request = protocol
             .exchange_code(AuthorizationCode::new(code.to_owned()))
-            .map_err(|error| ProviderError::new(EXCHANGE, &error))?
+            .map_err(|error| ProviderError::new(ACTION_EXCHANGE, &error))?
             .set_pkce_verifier(PkceCodeVerifier::new(pending.verifier.clone()));
         request.request_async(self.client).await.map_err(|error| {
             // A provider may quote the request in its error. The secret is masked first, because the visitor chooses
             // the code, and could choose a part of the secret.
-            let why = [secret, pending.verifier.as_str(), code]
+            let reason = [secret, pending.verifier.as_str(), code]
                 .into_iter()
-                .fold(explain(&error), |why, hidden| why.replacen(hidden, MASK, 8));
-            ProviderError::because(EXCHANGE, &why)
+                .fold(describe_token_error(&error), |reason, hidden| {
+                    reason.replacen(hidden, MASK, 8)
+                });
+            ProviderError::with_reason(ACTION_EXCHANGE, &reason)
         })
     }
 
-    fn protocol(&self, secret: Option<ClientSecret>) -> Box<Protocol> {
+    fn build_oidc_client(&self, secret: Option<ClientSecret>) -> Box<OidcClient> {
         let offered = self.metadata.token_endpoint_auth_methods_supported();
         let offers = |method: CoreClientAuthMethod| offered.is_some_and(|offered| offered.contains(&method));
         let has_only_post = offers(CoreClientAuthMethod::ClientSecretPost)
@@ -161,15 +165,18 @@ impl<'a> Provider<'a> {
 }
 
 /// Parses a discovery document, and checks that it belongs to `issuer` and has only protected endpoints.
-pub(super) fn metadata(document: &[u8], issuer: &Url) -> Result<Box<CoreProviderMetadata>, ProviderError> {
+pub(super) fn parse_metadata(
+    document: &[u8],
+    issuer: &Url,
+) -> Result<Box<CoreProviderMetadata>, ProviderError> {
     let metadata: Box<CoreProviderMetadata> =
-        serde_json::from_slice(document).map_err(|error| ProviderError::new(DISCOVER, &error))?;
+        serde_json::from_slice(document).map_err(|error| ProviderError::new(ACTION_DISCOVER, &error))?;
     // Providers differ in whether their issuer ends with a slash, and both forms lead to the same document. ID tokens
     // must still match the document's form exactly.
-    let named = metadata.issuer().url();
-    if named.as_str().trim_end_matches('/') != issuer.as_str().trim_end_matches('/') {
-        let why = format!("sign_on.issuer is {issuer}, but the provider's issuer is {named}");
-        return Err(ProviderError::because(DISCOVER, &why));
+    let declared_issuer = metadata.issuer().url();
+    if declared_issuer.as_str().trim_end_matches('/') != issuer.as_str().trim_end_matches('/') {
+        let reason = format!("sign_on.issuer is {issuer}, but the provider's issuer is {declared_issuer}");
+        return Err(ProviderError::with_reason(ACTION_DISCOVER, &reason));
     }
     let endpoints = [
         Some(metadata.authorization_endpoint().url()),
@@ -177,18 +184,19 @@ pub(super) fn metadata(document: &[u8], issuer: &Url) -> Result<Box<CoreProvider
         metadata.token_endpoint().map(|endpoint| endpoint.url()),
         metadata.userinfo_endpoint().map(|endpoint| endpoint.url()),
     ];
-    let is_allowed = |url: &Url| url.scheme() == "https" || (issuer.scheme() == "http" && is_protected(url));
+    let is_allowed =
+        |url: &Url| url.scheme() == "https" || (issuer.scheme() == "http" && is_https_or_loopback(url));
     if let Some(url) = endpoints.into_iter().flatten().find(|url| !is_allowed(url)) {
-        let why = format!("an endpoint does not use HTTPS: {url}");
-        return Err(ProviderError::because(DISCOVER, &why));
+        let reason = format!("an endpoint does not use HTTPS: {url}");
+        return Err(ProviderError::with_reason(ACTION_DISCOVER, &reason));
     }
     Ok(metadata)
 }
 
 /// Describes a failed exchange without quoting a successful response, which contains tokens.
-fn explain(error: &CoreRequestTokenError<RequestError>) -> String {
+fn describe_token_error(error: &CoreRequestTokenError<RequestError>) -> String {
     let CoreRequestTokenError::Parse(cause, _) = error else {
-        return chain(error);
+        return error_chain(error);
     };
     match cause.to_string().contains("updated_at") {
         // Auth0 sends this claim of the scope `profile` as a string.

@@ -11,14 +11,14 @@ use crate::keyring::api_secret;
 
 /// A person whom the provider has identified.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Person {
+pub(crate) struct SsoUser {
     subject: String,
     /// The hashes of those of the person's groups that had a role at sign-in. All groups, or their full names, might
     /// not fit in a cookie.
     groups: Vec<u64>,
 }
 
-impl Person {
+impl SsoUser {
     /// Returns the person's name in the change log. An API key's id cannot contain a colon, so no caller with a key can
     /// appear under such a name.
     pub(crate) fn name(&self) -> String {
@@ -27,7 +27,7 @@ impl Person {
 }
 
 /// The configured mapping from groups to roles.
-pub(crate) struct Roles {
+pub(crate) struct RoleMapping {
     /// A hash of the issuer and the client ID. It is part of each session's signature, so that sessions end when the
     /// provider is replaced by one whose groups may have the same names.
     pub(crate) provider_hash: u128,
@@ -35,28 +35,36 @@ pub(crate) struct Roles {
     readers: Vec<u64>,
 }
 
-impl Roles {
+impl RoleMapping {
     pub(crate) fn new(config: &SignOnConfig) -> Self {
         let issuer = config.issuer.as_str().trim_end_matches('/');
         Self {
             provider_hash: api_secret::hash(&format!("sign-on {issuer} {}", config.client_id)),
-            operators: config.operator_groups.iter().map(|group| hash(group)).collect(),
-            readers: config.reader_groups.iter().map(|group| hash(group)).collect(),
+            operators: config
+                .operator_groups
+                .iter()
+                .map(|group| hash_group(group))
+                .collect(),
+            readers: config
+                .reader_groups
+                .iter()
+                .map(|group| hash_group(group))
+                .collect(),
         }
     }
 
     /// Describes a person who is in these groups.
-    pub(super) fn person(&self, subject: &str, groups: &[String]) -> Person {
-        let own: Vec<u64> = groups.iter().map(|group| hash(group)).collect();
+    pub(super) fn user_with_groups(&self, subject: &str, groups: &[String]) -> SsoUser {
+        let group_hashes: Vec<u64> = groups.iter().map(|group| hash_group(group)).collect();
         let mapped = self.operators.iter().chain(&self.readers).copied();
-        Person {
+        SsoUser {
             subject: subject.to_owned(),
-            groups: mapped.filter(|group| own.contains(group)).collect(),
+            groups: mapped.filter(|group| group_hashes.contains(group)).collect(),
         }
     }
 
     /// Returns the highest role of the person's groups, if any has one.
-    pub(crate) fn role(&self, person: &Person) -> Option<Role> {
+    pub(crate) fn highest_role(&self, person: &SsoUser) -> Option<Role> {
         [(Role::Operator, &self.operators), (Role::Reader, &self.readers)]
             .into_iter()
             .find(|(_, groups)| groups.iter().any(|group| person.groups.contains(group)))
@@ -64,7 +72,7 @@ impl Roles {
     }
 }
 
-fn hash(group: &str) -> u64 {
+fn hash_group(group: &str) -> u64 {
     u64::from_be_bytes(Sha256::digest(group).first_chunk().copied().unwrap_or_default())
 }
 
@@ -72,35 +80,44 @@ fn hash(group: &str) -> u64 {
 mod tests {
     use super::*;
     use crate::config::sign_on::GROUPS_MAX;
-    use crate::config::sign_on::tests::read;
+    use crate::config::sign_on::tests::read_with_overrides;
 
-    fn roles(operators: &str, readers: &str) -> Roles {
+    fn role_mapping(operators: &str, readers: &str) -> RoleMapping {
         let groups = [
             ("sign_on.operator_groups", operators),
             ("sign_on.reader_groups", readers),
         ];
-        Roles::new(&read(&groups).unwrap().unwrap())
+        RoleMapping::new(&read_with_overrides(&groups).unwrap().unwrap())
     }
 
     #[test]
-    fn the_current_mapping_decides_the_role() {
+    fn role_follows_current_mapping() {
         let groups = ["ops", "staff", "chess"].map(str::to_owned);
 
-        let person = roles("ops", "staff").person("ann", &groups);
+        let person = role_mapping("ops", "staff").user_with_groups("ann", &groups);
 
-        assert_eq!(roles("ops", "staff").role(&person), Some(Role::Operator));
-        assert_eq!(roles("sre", "staff").role(&person), Some(Role::Reader));
-        assert_eq!(roles("staff", "").role(&person), Some(Role::Operator));
-        assert_eq!(roles("sre", "Staff").role(&person), None);
+        assert_eq!(
+            role_mapping("ops", "staff").highest_role(&person),
+            Some(Role::Operator)
+        );
+        assert_eq!(
+            role_mapping("sre", "staff").highest_role(&person),
+            Some(Role::Reader)
+        );
+        assert_eq!(
+            role_mapping("staff", "").highest_role(&person),
+            Some(Role::Operator)
+        );
+        assert_eq!(role_mapping("sre", "Staff").highest_role(&person), None);
     }
 
     #[test]
-    fn the_largest_person_leaves_room_in_a_cookie() {
+    fn largest_user_fits_in_cookie() {
         let groups: Vec<String> = (0..1000).map(|number| format!("{number:0500}")).collect();
         let mut lists = groups.chunks(GROUPS_MAX).map(|list| list.join(","));
-        let roles = roles(&lists.next().unwrap(), &lists.next().unwrap());
+        let roles = role_mapping(&lists.next().unwrap(), &lists.next().unwrap());
 
-        let person = roles.person(&"\"".repeat(255), &groups);
+        let person = roles.user_with_groups(&"\"".repeat(255), &groups);
 
         assert_eq!(person.groups.len(), 2 * GROUPS_MAX);
         assert!(serde_json::to_vec(&person).unwrap().len() < 2048);

@@ -14,17 +14,17 @@ use crate::telemetry::LOG_LINES_DROPPED_TOTAL;
 /// The maximum size of the queued log lines. This holds several seconds of output from a node that logs every delivery.
 const BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Retry delay if stderr is non-blocking and full.
-const FULL: Duration = Duration::from_millis(10);
+const WOULD_BLOCK_DELAY: Duration = Duration::from_millis(10);
 
 /// The lines that are still to be written.
 pub(super) struct LogQueue {
-    waiting: Mutex<Waiting>,
+    waiting: Mutex<PendingLines>,
     // Notified when a line is added to the queue or has been written.
     changed: Condvar,
     dropped: AtomicU64,
 }
 
-struct Waiting {
+struct PendingLines {
     lines: VecDeque<Vec<u8>>,
     bytes: usize,
     // Whether a line is being written.
@@ -33,7 +33,7 @@ struct Waiting {
 
 impl LogQueue {
     pub(super) const fn new() -> Self {
-        let waiting = Waiting {
+        let waiting = PendingLines {
             lines: VecDeque::new(),
             bytes: 0,
             writing: false,
@@ -66,40 +66,40 @@ impl LogQueue {
 
     /// Writes lines for as long as the process lives.
     pub(super) fn write_to(&self, mut out: impl Write) {
-        let mut told = 0;
+        let mut reported = 0;
         let mut torn = false;
         loop {
-            let line = self.next();
+            let line = self.wait_for_line();
             let written = write_line(&mut out, &line, &mut torn);
-            self.done();
+            self.finish_write();
             if written.is_err() {
                 self.count_dropped(1);
                 continue;
             }
-            let dropped = self.dropped();
-            if dropped > told && self.lock().lines.is_empty() {
+            let dropped = self.dropped_count();
+            if dropped > reported && self.lock().lines.is_empty() {
                 tracing::warn!(
-                    lines = dropped - told,
+                    lines = dropped - reported,
                     "log lines were dropped because stderr was too slow or could not be written to"
                 );
-                told = dropped;
+                reported = dropped;
             }
         }
     }
 
-    /// Waits until everything is written, for at most `within`.
-    pub(super) fn flush(&self, within: Duration) {
-        let open = |waiting: &mut Waiting| waiting.writing || !waiting.lines.is_empty();
+    /// Waits until everything is written, for at most `timeout`.
+    pub(super) fn flush(&self, timeout: Duration) {
+        let open = |waiting: &mut PendingLines| waiting.writing || !waiting.lines.is_empty();
         // Ignore a timeout, because the process exits either way.
-        drop(self.changed.wait_timeout_while(self.lock(), within, open));
+        drop(self.changed.wait_timeout_while(self.lock(), timeout, open));
     }
 
     /// The number of dropped lines.
-    pub(super) fn dropped(&self) -> u64 {
+    pub(super) fn dropped_count(&self) -> u64 {
         self.dropped.load(Ordering::Relaxed)
     }
 
-    fn next(&self) -> Vec<u8> {
+    fn wait_for_line(&self) -> Vec<u8> {
         let mut waiting = self.lock();
         loop {
             if let Some(line) = waiting.lines.pop_front() {
@@ -111,7 +111,7 @@ impl LogQueue {
         }
     }
 
-    fn done(&self) {
+    fn finish_write(&self) {
         self.lock().writing = false;
         self.changed.notify_all();
     }
@@ -123,7 +123,7 @@ impl LogQueue {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
+    fn lock(&self) -> MutexGuard<'_, PendingLines> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -146,7 +146,7 @@ fn write_all(out: &mut impl Write, mut bytes: &[u8], torn: &mut bool) -> io::Res
                 *torn = !bytes.is_empty();
             }
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
-            Err(error) if error.kind() == ErrorKind::WouldBlock => std::thread::sleep(FULL),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => std::thread::sleep(WOULD_BLOCK_DELAY),
             Err(error) => return Err(error),
         }
     }
@@ -159,12 +159,12 @@ mod tests {
 
     use super::*;
 
-    const SOON: Duration = Duration::from_secs(20);
+    const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
     /// A writer that blocks until its reader takes the bytes.
-    struct Pipe(SyncSender<Vec<u8>>);
+    struct BlockingWriter(SyncSender<Vec<u8>>);
 
-    impl Write for Pipe {
+    impl Write for BlockingWriter {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             let sent = self.0.send(bytes.to_vec());
             sent.map(|()| bytes.len())
@@ -176,16 +176,16 @@ mod tests {
         }
     }
 
-    fn piped() -> (&'static LogQueue, Receiver<Vec<u8>>) {
+    fn queue_with_pipe() -> (&'static LogQueue, Receiver<Vec<u8>>) {
         let queue: &LogQueue = Box::leak(Box::new(LogQueue::new()));
         let (sender, receiver) = sync_channel(0);
-        std::thread::spawn(move || queue.write_to(Pipe(sender)));
+        std::thread::spawn(move || queue.write_to(BlockingWriter(sender)));
         (queue, receiver)
     }
 
     #[test]
-    fn a_reader_that_stops_reading_holds_nobody_up_and_costs_the_oldest_lines() {
-        let (queue, reader) = piped();
+    fn stalled_reader_drops_oldest_lines() {
+        let (queue, reader) = queue_with_pipe();
         let line = |number: usize| format!("{number:>1023}\n").into_bytes();
         let lines = 2 * BYTES_MAX / 1024;
 
@@ -194,47 +194,51 @@ mod tests {
         }
         queue.flush(Duration::from_millis(1));
 
-        let dropped = queue.dropped();
+        let dropped = queue.dropped_count();
         assert!(dropped >= lines as u64 / 2 - 1, "{dropped}");
         let mut last = Vec::new();
         while last != line(lines - 1) {
-            last = reader.recv_timeout(SOON).unwrap();
+            last = reader.recv_timeout(WAIT_TIMEOUT).unwrap();
         }
-        assert_eq!(queue.dropped(), dropped, "nothing is dropped once it reads again");
+        assert_eq!(
+            queue.dropped_count(),
+            dropped,
+            "nothing is dropped once it reads again"
+        );
     }
 
     #[test]
-    fn lines_for_a_reader_that_has_gone_are_dropped_and_counted() {
-        let (queue, reader) = piped();
+    fn counts_lines_dropped_after_reader_exits() {
+        let (queue, reader) = queue_with_pipe();
         queue.push(b"one\n");
-        assert_eq!(reader.recv_timeout(SOON).unwrap(), b"one\n");
+        assert_eq!(reader.recv_timeout(WAIT_TIMEOUT).unwrap(), b"one\n");
         drop(reader);
 
         queue.push(b"two\n");
         queue.push(b"three\n");
-        queue.flush(SOON);
+        queue.flush(WAIT_TIMEOUT);
 
-        let all = std::time::Instant::now() + SOON;
-        while queue.dropped() < 2 {
-            assert!(std::time::Instant::now() < all, "{}", queue.dropped());
+        let all = std::time::Instant::now() + WAIT_TIMEOUT;
+        while queue.dropped_count() < 2 {
+            assert!(std::time::Instant::now() < all, "{}", queue.dropped_count());
             std::thread::yield_now();
         }
     }
 
-    /// A disk that holds up to `room` bytes.
-    struct Disk {
-        room: usize,
-        held: Vec<u8>,
+    /// A disk that holds up to `capacity` bytes.
+    struct BoundedWriter {
+        capacity: usize,
+        written: Vec<u8>,
     }
 
-    impl Write for Disk {
+    impl Write for BoundedWriter {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            let taken = bytes.len().min(self.room);
+            let taken = bytes.len().min(self.capacity);
             if taken == 0 {
                 return Err(ErrorKind::StorageFull.into());
             }
-            self.room -= taken;
-            self.held.extend_from_slice(&bytes[..taken]);
+            self.capacity -= taken;
+            self.written.extend_from_slice(&bytes[..taken]);
             Ok(taken)
         }
 
@@ -244,19 +248,19 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_was_cut_off_by_a_full_disk_does_not_run_into_the_next_one() {
-        let mut disk = Disk {
-            room: 2,
-            held: Vec::new(),
+    fn partial_line_is_terminated_before_next() {
+        let mut disk = BoundedWriter {
+            capacity: 2,
+            written: Vec::new(),
         };
         let mut torn = false;
 
         write_line(&mut disk, b"one\n", &mut torn).unwrap_err();
         write_line(&mut disk, b"two\n", &mut torn).unwrap_err();
-        disk.room = 100;
+        disk.capacity = 100;
         write_line(&mut disk, b"three\n", &mut torn).unwrap();
         write_line(&mut disk, b"four\n", &mut torn).unwrap();
 
-        assert_eq!(String::from_utf8(disk.held).unwrap(), "on\nthree\nfour\n");
+        assert_eq!(String::from_utf8(disk.written).unwrap(), "on\nthree\nfour\n");
     }
 }

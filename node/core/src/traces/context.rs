@@ -21,17 +21,17 @@ const PART_BYTES_MAX: usize = 256;
 const LONG_ENTRY_BYTES: usize = 128;
 
 /// Returns the trace context of a request, if it has exactly one valid `traceparent`.
-pub(crate) fn of_headers(headers: &HeaderMap) -> Option<Arc<TraceContext>> {
+pub(crate) fn from_headers(headers: &HeaderMap) -> Option<Arc<TraceContext>> {
     let mut parents = headers.get_all(TRACEPARENT).iter();
-    let mut context = parent(parents.next()?.to_str().ok()?)?;
+    let mut context = parse_traceparent(parents.next()?.to_str().ok()?)?;
     if parents.next().is_some() {
         return None;
     }
-    context.state = state(headers).unwrap_or_default();
+    context.state = parse_tracestate(headers).unwrap_or_default();
     Some(Arc::new(context))
 }
 
-fn parent(text: &str) -> Option<TraceContext> {
+fn parse_traceparent(text: &str) -> Option<TraceContext> {
     let (known, rest) = text.trim_matches([' ', '\t']).split_at_checked(PARENT_BYTES)?;
     let mut parts = known.split('-');
     let mut number = |digits: usize| {
@@ -56,7 +56,7 @@ fn parent(text: &str) -> Option<TraceContext> {
 }
 
 /// Combines the `tracestate` headers, and removes whole entries until the rest fits. Returns `None` if they are invalid.
-fn state(headers: &HeaderMap) -> Option<String> {
+fn parse_tracestate(headers: &HeaderMap) -> Option<String> {
     let (mut entries, mut keys) = (Vec::new(), Vec::new());
     for header in headers.get_all(TRACESTATE) {
         let listed = header
@@ -66,7 +66,11 @@ fn state(headers: &HeaderMap) -> Option<String> {
             .map(|entry| entry.trim_matches([' ', '\t']));
         for entry in listed.filter(|entry| !entry.is_empty()) {
             let (key, value) = entry.split_once('=')?;
-            if entries.len() == ENTRIES_MAX || !is_key(key) || !is_value(value) || keys.contains(&key) {
+            if entries.len() == ENTRIES_MAX
+                || !is_valid_key(key)
+                || !is_valid_value(value)
+                || keys.contains(&key)
+            {
                 return None;
             }
             keys.push(key);
@@ -80,14 +84,14 @@ fn state(headers: &HeaderMap) -> Option<String> {
     Some(entries.join(","))
 }
 
-fn is_key(key: &str) -> bool {
+fn is_valid_key(key: &str) -> bool {
     let is_plain = |next: char| next.is_ascii_lowercase() || next.is_ascii_digit();
     key.len() <= PART_BYTES_MAX
         && key.starts_with(is_plain)
         && key.chars().all(|next| is_plain(next) || "_-*/@".contains(next))
 }
 
-fn is_value(value: &str) -> bool {
+fn is_valid_value(value: &str) -> bool {
     let is_allowed = |byte: u8| (b' '..=b'~').contains(&byte) && byte != b'=';
     (1..=PART_BYTES_MAX).contains(&value.len()) && value.bytes().all(is_allowed)
 }
@@ -101,35 +105,39 @@ mod tests {
 
     const PARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
-    fn read(parents: &[&str], states: &[&str]) -> Option<Arc<TraceContext>> {
+    fn parse_headers(parents: &[&str], states: &[&str]) -> Option<Arc<TraceContext>> {
         let mut headers = HeaderMap::new();
         for (name, values) in [(TRACEPARENT, parents), (TRACESTATE, states)] {
             for value in values {
                 headers.append(name, HeaderValue::from_bytes(value.as_bytes()).ok()?);
             }
         }
-        of_headers(&headers)
+        from_headers(&headers)
     }
 
-    fn kept_state(states: &[&str]) -> String {
-        read(&[PARENT], states).unwrap().state.clone()
+    fn stored_tracestate(states: &[&str]) -> String {
+        parse_headers(&[PARENT], states).unwrap().state.clone()
     }
 
     #[test]
-    fn a_valid_traceparent_is_kept_as_version_00_with_the_known_flags() {
-        for given in [
+    fn normalizes_traceparent_version_and_flags() {
+        for input in [
             PARENT.to_owned(),
             format!(" \t{PARENT} "),
             PARENT.replace("-01", "-f1"),
             PARENT.replace("00-", "cc-") + "-later-fields",
         ] {
-            assert_eq!(read(&[&given], &[]).unwrap().traceparent(), PARENT, "{given}");
+            assert_eq!(
+                parse_headers(&[&input], &[]).unwrap().traceparent(),
+                PARENT,
+                "{input}"
+            );
         }
     }
 
     #[test]
-    fn a_malformed_traceparent_is_dropped() {
-        for given in [
+    fn drops_malformed_traceparent() {
+        for input in [
             String::new(),
             PARENT.to_uppercase(),
             PARENT.replace("00-", "ff-"),
@@ -141,16 +149,16 @@ mod tests {
             PARENT.replace("-01", "-ä"),
             format!("{PARENT}-more"),
         ] {
-            assert_eq!(read(&[&given], &["a=1"]), None, "{given}");
+            assert_eq!(parse_headers(&[&input], &["a=1"]), None, "{input}");
         }
-        assert_eq!(read(&[PARENT, PARENT], &[]), None);
+        assert_eq!(parse_headers(&[PARENT, PARENT], &[]), None);
     }
 
     #[test]
-    fn tracestate_headers_are_combined_and_an_invalid_one_drops_only_the_state() {
+    fn merges_tracestate_and_drops_it_if_invalid() {
         let many: Vec<String> = (0..=ENTRIES_MAX).map(|number| format!("k{number}=1")).collect();
 
-        assert_eq!(kept_state(&["a=1 ,, t@v= 2", "c=3"]), "a=1,t@v= 2,c=3");
+        assert_eq!(stored_tracestate(&["a=1 ,, t@v= 2", "c=3"]), "a=1,t@v= 2,c=3");
         for invalid in [
             "A=1",
             "a",
@@ -162,29 +170,32 @@ mod tests {
             "a=1\t2",
             &many.join(","),
         ] {
-            assert_eq!(kept_state(&["z=1", invalid]), "", "{invalid}");
+            assert_eq!(stored_tracestate(&["z=1", invalid]), "", "{invalid}");
         }
     }
 
     #[test]
-    fn a_long_tracestate_loses_its_long_entries_first_and_then_its_last() {
+    fn tracestate_trims_long_entries_first() {
         let entry = |key: &str, bytes: usize| format!("{key}={}", "x".repeat(bytes - 2));
         let short = ["b", "c", "d", "e"].map(|key| entry(key, 127)).join(",");
 
-        assert_eq!(kept_state(&[&entry("a", 129), &short, "f=1"]), short);
-        assert_eq!(kept_state(&[&entry("a", 200)]), entry("a", 200));
+        assert_eq!(stored_tracestate(&[&entry("a", 129), &short, "f=1"]), short);
+        assert_eq!(stored_tracestate(&[&entry("a", 200)]), entry("a", 200));
     }
 
     #[test]
-    fn any_headers_give_a_bounded_context_that_reads_back_unchanged() {
+    fn any_context_is_bounded_and_round_trips() {
         Fuzzer::new([format!("{PARENT}|rojo=00f067aa0ba902b7, t@congo=t61rcWkgMzE")]).run_text(|text| {
             let (parent, state) = text.split_once('|').unwrap_or((text, ""));
             for context in [parent, PARENT]
                 .into_iter()
-                .filter_map(|parent| read(&[parent], &[state]))
+                .filter_map(|parent| parse_headers(&[parent], &[state]))
             {
                 assert!(context.state.len() <= STATE_BYTES_MAX);
-                assert_eq!(read(&[&context.traceparent()], &[&context.state]), Some(context));
+                assert_eq!(
+                    parse_headers(&[&context.traceparent()], &[&context.state]),
+                    Some(context)
+                );
             }
         });
     }

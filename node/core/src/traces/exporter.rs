@@ -22,9 +22,9 @@ use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 use tracing::{info, warn};
 
 use crate::metrics::TRACE_SPANS_TOTAL;
-use crate::telemetry::chain;
+use crate::telemetry::error_chain;
 use crate::traces::queue::SpanQueue;
-use crate::traces::settings::{Protocol, Settings};
+use crate::traces::settings::{ExportSettings, OtlpProtocol};
 
 /// The shortest time between two warnings about lost spans.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -39,16 +39,16 @@ type SetupError = Box<dyn std::error::Error + Send + Sync>;
 type LatestError = Arc<Mutex<Option<String>>>;
 
 /// Exports the spans of a queue.
-pub(super) struct Exporter {
+pub(super) struct BatchExporter {
     otlp: SpanExporter,
     timeout: Duration,
     latest_error: LatestError,
 }
 
-impl Exporter {
+impl BatchExporter {
     /// Starts the thread that exports until the queue is closed. This does not connect to the collector yet.
     pub(super) fn spawn(
-        settings: &Settings,
+        settings: &ExportSettings,
         resource: &Resource,
         queue: Arc<SpanQueue>,
     ) -> Result<(), SetupError> {
@@ -59,8 +59,8 @@ impl Exporter {
         let mut otlp = {
             let _entered = runtime.enter();
             match settings.protocol {
-                Protocol::Http => over_http(settings, Arc::clone(&latest_error))?,
-                Protocol::Grpc => over_grpc(settings)?,
+                OtlpProtocol::Http => build_http_exporter(settings, Arc::clone(&latest_error))?,
+                OtlpProtocol::Grpc => build_grpc_exporter(settings)?,
             }
         };
         otlp.set_resource(resource);
@@ -122,7 +122,7 @@ impl Exporter {
     }
 }
 
-fn over_grpc(settings: &Settings) -> Result<SpanExporter, SetupError> {
+fn build_grpc_exporter(settings: &ExportSettings) -> Result<SpanExporter, SetupError> {
     let mut endpoint = Endpoint::from_shared(settings.endpoint.to_string())?
         .connect_timeout(settings.timeout)
         .http2_keep_alive_interval(PING_AFTER);
@@ -149,7 +149,10 @@ fn over_grpc(settings: &Settings) -> Result<SpanExporter, SetupError> {
     Ok(builder.build()?)
 }
 
-fn over_http(settings: &Settings, latest_error: LatestError) -> Result<SpanExporter, SetupError> {
+fn build_http_exporter(
+    settings: &ExportSettings,
+    latest_error: LatestError,
+) -> Result<SpanExporter, SetupError> {
     let mut tls = trust::tls_config(trust::parse_certificates(&settings.authorities)?)?;
     if let Some(client) = &settings.client_certificate {
         tls.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(client.key.clone()));
@@ -206,7 +209,7 @@ impl HttpClient for CollectorClient {
     async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
         // Remove the URL from errors, because it can contain a token.
         let result = self.send(request).await.map_err(reqwest::Error::without_url);
-        let cause = result.as_ref().err().map(|error| chain(error));
+        let cause = result.as_ref().err().map(|error| error_chain(error));
         *self.latest_error.lock().unwrap_or_else(PoisonError::into_inner) = cause;
         Ok(result?)
     }

@@ -10,12 +10,12 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
 use crate::metrics::TRACE_SPANS_TOTAL;
-use crate::traces::settings::Batching;
+use crate::traces::settings::BatchConfig;
 
 /// The spans that wait to be exported.
 pub(super) struct SpanQueue {
-    batching: Batching,
-    state: Mutex<State>,
+    batching: BatchConfig,
+    state: Mutex<SpanQueueState>,
     /// Wakes the exporter when a batch is full or the queue is closed.
     due: Notify,
     /// Wakes the thread that closed the queue when the exporter has finished.
@@ -23,7 +23,7 @@ pub(super) struct SpanQueue {
 }
 
 #[derive(Default)]
-struct State {
+struct SpanQueueState {
     spans: VecDeque<SpanData>,
     /// The spans that were dropped since the last call of `take_dropped`.
     dropped: u64,
@@ -32,7 +32,7 @@ struct State {
 }
 
 impl SpanQueue {
-    pub(super) fn new(batching: Batching) -> Self {
+    pub(super) fn new(batching: BatchConfig) -> Self {
         Self {
             batching,
             state: Mutex::default(),
@@ -97,7 +97,7 @@ impl SpanQueue {
         );
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, SpanQueueState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

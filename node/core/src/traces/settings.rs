@@ -23,7 +23,7 @@ use crate::traces::TracesError;
 /// The longest variable. It leaves room for a few large tokens in the headers.
 const VARIABLE_BYTES_MAX: usize = 16 * 1024;
 /// The most characters of an invalid value that an error quotes.
-const SHOWN_MAX: usize = 64;
+const QUOTED_CHARS_MAX: usize = 64;
 /// The allowed time limits and delays, in milliseconds.
 const MILLISECONDS: RangeInclusive<u32> = 1..=600_000;
 /// The default size of the queue, which holds about 10 MB of spans.
@@ -34,8 +34,8 @@ const QUEUE_MAX: u32 = 262_144;
 const BATCH_MAX: u32 = 1024;
 
 /// How and where spans are exported.
-pub(super) struct Settings {
-    pub(super) protocol: Protocol,
+pub(super) struct ExportSettings {
+    pub(super) protocol: OtlpProtocol,
     /// The collector's URL. For HTTP, it includes the path.
     pub(super) endpoint: Url,
     pub(super) headers: HeaderMap,
@@ -47,13 +47,13 @@ pub(super) struct Settings {
     pub(super) client_certificate: Option<ClientCertificate>,
     /// The attributes that describe this node. A later one replaces an earlier one with the same key.
     pub(super) resource: Vec<KeyValue>,
-    pub(super) sampling: Sampling,
-    pub(super) batching: Batching,
+    pub(super) sampling: SamplingConfig,
+    pub(super) batching: BatchConfig,
 }
 
 /// The transport of OTLP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Protocol {
+pub(super) enum OtlpProtocol {
     Http,
     Grpc,
 }
@@ -66,7 +66,7 @@ pub(super) struct ClientCertificate {
 }
 
 /// Which spans are exported.
-pub(super) struct Sampling {
+pub(super) struct SamplingConfig {
     /// Whether a span that has a parent is sampled exactly if its parent is.
     pub(super) follows_parent: bool,
     /// Decides for all other spans.
@@ -75,67 +75,72 @@ pub(super) struct Sampling {
 
 /// How spans are queued.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Batching {
+pub(super) struct BatchConfig {
     pub(super) queue_max: usize,
     pub(super) batch_max: usize,
     /// How long spans wait for a batch to fill.
     pub(super) delay: Duration,
 }
 
-impl Settings {
+impl ExportSettings {
     /// Reads this process's environment. Returns `None` if exporting is off.
-    pub(super) fn of_process() -> Result<Option<Self>, TracesError> {
-        Self::read(std::env::vars_os())
+    pub(super) fn from_env() -> Result<Option<Self>, TracesError> {
+        Self::from_variables(std::env::vars_os())
     }
 
-    fn read(variables: impl Iterator<Item = (OsString, OsString)>) -> Result<Option<Self>, TracesError> {
-        let variables = Variables::new(variables);
+    fn from_variables(
+        variables: impl Iterator<Item = (OsString, OsString)>,
+    ) -> Result<Option<Self>, TracesError> {
+        let variables = EnvVars::new(variables);
         let switch = [("true", true), ("false", false)];
-        if variables.get("OTEL_SDK_DISABLED")?.choice(&switch)? == Some(true) {
+        if variables.get("OTEL_SDK_DISABLED")?.parse_choice(&switch)? == Some(true) {
             return Ok(None);
         }
         let is_on = variables
             .get("OTEL_TRACES_EXPORTER")?
-            .choice(&[("otlp", true), ("none", false)])?;
-        if !is_on.unwrap_or(!variables.otlp("ENDPOINT")?.value.is_empty()) {
+            .parse_choice(&[("otlp", true), ("none", false)])?;
+        if !is_on.unwrap_or(!variables.get_otlp("ENDPOINT")?.value.is_empty()) {
             return Ok(None);
         }
-        let protocols = [("http/protobuf", Protocol::Http), ("grpc", Protocol::Grpc)];
+        let protocols = [
+            ("http/protobuf", OtlpProtocol::Http),
+            ("grpc", OtlpProtocol::Grpc),
+        ];
         let protocol = variables
-            .otlp("PROTOCOL")?
-            .choice(&protocols)?
-            .unwrap_or(Protocol::Http);
-        let is_insecure = variables.otlp("INSECURE")?.choice(&switch)?;
+            .get_otlp("PROTOCOL")?
+            .parse_choice(&protocols)?
+            .unwrap_or(OtlpProtocol::Http);
+        let is_insecure = variables.get_otlp("INSECURE")?.parse_choice(&switch)?;
         let scheme = if is_insecure == Some(true) {
             "http"
         } else {
             "https"
         };
         let is_compressed = variables
-            .otlp("COMPRESSION")?
-            .choice(&[("gzip", true), ("none", false)])?;
+            .get_otlp("COMPRESSION")?
+            .parse_choice(&[("gzip", true), ("none", false)])?;
         Ok(Some(Self {
             protocol,
-            endpoint: endpoint(&variables.otlp("ENDPOINT")?, protocol, scheme)?,
-            headers: headers(&variables.otlp("HEADERS")?)?,
+            endpoint: parse_endpoint(&variables.get_otlp("ENDPOINT")?, protocol, scheme)?,
+            headers: parse_headers(&variables.get_otlp("HEADERS")?)?,
             is_compressed: is_compressed.unwrap_or(false),
-            timeout: variables.otlp("TIMEOUT")?.milliseconds(10_000)?,
-            authorities: variables.otlp("CERTIFICATE")?.certificates()?,
-            client_certificate: client_certificate(&variables)?,
-            resource: resource(&variables)?,
-            sampling: sampling(&variables)?,
-            batching: batching(&variables)?,
+            timeout: variables.get_otlp("TIMEOUT")?.parse_millis(10_000)?,
+            authorities: variables.get_otlp("CERTIFICATE")?.read_certificates()?,
+            client_certificate: load_client_certificate(&variables)?,
+            resource: parse_resource_attributes(&variables)?,
+            sampling: parse_sampling(&variables)?,
+            batching: parse_batching(&variables)?,
         }))
     }
 }
 
 /// Returns the collector's URL. `scheme` applies to a gRPC endpoint that has none.
-fn endpoint(variable: &Variable<'_>, protocol: Protocol, scheme: &str) -> Result<Url, TracesError> {
+fn parse_endpoint(variable: &EnvVar<'_>, protocol: OtlpProtocol, scheme: &str) -> Result<Url, TracesError> {
     let text = match (variable.value, protocol) {
-        ("", Protocol::Http) => "http://localhost:4318".to_owned(),
-        ("", Protocol::Grpc) => "http://localhost:4317".to_owned(),
-        (address, Protocol::Grpc) if !address.contains("://") => format!("{scheme}://{address}"),
-        (url, Protocol::Http | Protocol::Grpc) => url.to_owned(),
+        ("", OtlpProtocol::Http) => "http://localhost:4318".to_owned(),
+        ("", OtlpProtocol::Grpc) => "http://localhost:4317".to_owned(),
+        (address, OtlpProtocol::Grpc) if !address.contains("://") => format!("{scheme}://{address}"),
+        (url, OtlpProtocol::Http | OtlpProtocol::Grpc) => url.to_owned(),
     };
     let url = Url::parse(&text)
         .ok()
@@ -146,21 +151,21 @@ fn endpoint(variable: &Variable<'_>, protocol: Protocol, scheme: &str) -> Result
         return Err(variable.error("must not contain credentials; put them in OTEL_EXPORTER_OTLP_HEADERS"));
     }
     match protocol {
-        Protocol::Grpc if url.path() != "/" || url.query().is_some() => {
+        OtlpProtocol::Grpc if url.path() != "/" || url.query().is_some() => {
             return Err(variable.error("must not have a path or a query if the protocol is grpc"));
         }
-        Protocol::Http if !variable.name.contains("_TRACES_") => {
+        OtlpProtocol::Http if !variable.name.contains("_TRACES_") => {
             let path = format!("{}/v1/traces", url.path().trim_end_matches('/'));
             url.set_path(&path);
         }
-        Protocol::Http | Protocol::Grpc => {}
+        OtlpProtocol::Http | OtlpProtocol::Grpc => {}
     }
     Ok(url)
 }
 
-fn headers(variable: &Variable<'_>) -> Result<HeaderMap, TracesError> {
+fn parse_headers(variable: &EnvVar<'_>) -> Result<HeaderMap, TracesError> {
     let mut headers = HeaderMap::new();
-    for (number, (name, value)) in (1_u32..).zip(variable.pairs()?) {
+    for (number, (name, value)) in (1_u32..).zip(variable.parse_pairs()?) {
         let name = HeaderName::try_from(name).ok();
         let value = HeaderValue::try_from(value)
             .ok()
@@ -174,10 +179,10 @@ fn headers(variable: &Variable<'_>) -> Result<HeaderMap, TracesError> {
     Ok(headers)
 }
 
-fn client_certificate(variables: &Variables) -> Result<Option<ClientCertificate>, TracesError> {
+fn load_client_certificate(variables: &EnvVars) -> Result<Option<ClientCertificate>, TracesError> {
     let (chain, key) = (
-        variables.otlp("CLIENT_CERTIFICATE")?,
-        variables.otlp("CLIENT_KEY")?,
+        variables.get_otlp("CLIENT_CERTIFICATE")?,
+        variables.get_otlp("CLIENT_KEY")?,
     );
     match (chain.value, key.value) {
         ("", "") => return Ok(None),
@@ -185,26 +190,26 @@ fn client_certificate(variables: &Variables) -> Result<Option<ClientCertificate>
         (_, "") => return Err(key.error(format!("is required because {} is set", chain.name))),
         _ => {}
     }
-    let (chain_pem, key_pem) = (chain.certificates()?, key.file()?);
+    let (chain_pem, key_pem) = (chain.read_certificates()?, key.read_file()?);
     let certificates = CertificateDer::pem_slice_iter(chain_pem.as_bytes())
         .flatten()
         .collect();
     let provider = rustls::crypto::ring::default_provider();
     let private = PrivateKeyDer::from_pem_slice(key_pem.as_bytes()).ok();
     let certified = private.and_then(|private| CertifiedKey::from_der(certificates, private, &provider).ok());
-    let why = format!(
+    let reason = format!(
         "must name a PEM file with the unencrypted private key of {}",
         chain.name
     );
     Ok(Some(ClientCertificate {
-        key: certified.ok_or_else(|| key.error(why))?,
+        key: certified.ok_or_else(|| key.error(reason))?,
         chain_pem,
         key_pem,
     }))
 }
 
-fn resource(variables: &Variables) -> Result<Vec<KeyValue>, TracesError> {
-    let pairs = variables.get("OTEL_RESOURCE_ATTRIBUTES")?.pairs()?;
+fn parse_resource_attributes(variables: &EnvVars) -> Result<Vec<KeyValue>, TracesError> {
+    let pairs = variables.get("OTEL_RESOURCE_ATTRIBUTES")?.parse_pairs()?;
     let mut attributes: Vec<_> = pairs
         .into_iter()
         .map(|(key, value)| KeyValue::new(key, value))
@@ -216,7 +221,7 @@ fn resource(variables: &Variables) -> Result<Vec<KeyValue>, TracesError> {
     Ok(attributes)
 }
 
-fn sampling(variables: &Variables) -> Result<Sampling, TracesError> {
+fn parse_sampling(variables: &EnvVars) -> Result<SamplingConfig, TracesError> {
     let samplers = [
         ("parentbased_always_on", (true, Some(1.0))),
         ("parentbased_always_off", (true, Some(0.0))),
@@ -225,7 +230,7 @@ fn sampling(variables: &Variables) -> Result<Sampling, TracesError> {
         ("always_off", (false, Some(0.0))),
         ("traceidratio", (false, None)),
     ];
-    let chosen = variables.get("OTEL_TRACES_SAMPLER")?.choice(&samplers)?;
+    let chosen = variables.get("OTEL_TRACES_SAMPLER")?.parse_choice(&samplers)?;
     let (follows_parent, ratio) = chosen.unwrap_or((true, Some(1.0)));
     let argument = variables.get("OTEL_TRACES_SAMPLER_ARG")?;
     let ratio: f64 = match (ratio, argument.value) {
@@ -236,60 +241,60 @@ fn sampling(variables: &Variables) -> Result<Sampling, TracesError> {
                 .parse::<f64>()
                 .ok()
                 .filter(|ratio| (0.0..=1.0).contains(ratio));
-            ratio.ok_or_else(|| argument.must_be("a number from 0 to 1"))?
+            ratio.ok_or_else(|| argument.invalid_value_error("a number from 0 to 1"))?
         }
     };
-    Ok(Sampling {
+    Ok(SamplingConfig {
         follows_parent,
         sampler: Sampler::TraceIdRatioBased(ratio),
     })
 }
 
-fn batching(variables: &Variables) -> Result<Batching, TracesError> {
+fn parse_batching(variables: &EnvVars) -> Result<BatchConfig, TracesError> {
     let queue_max = variables
         .get("OTEL_BSP_MAX_QUEUE_SIZE")?
-        .number(1..=QUEUE_MAX, QUEUE_DEFAULT)?;
+        .parse_number(1..=QUEUE_MAX, QUEUE_DEFAULT)?;
     let batch_max = variables
         .get("OTEL_BSP_MAX_EXPORT_BATCH_SIZE")?
-        .number(1..=QUEUE_MAX, 512)?;
-    Ok(Batching {
+        .parse_number(1..=QUEUE_MAX, 512)?;
+    Ok(BatchConfig {
         queue_max: queue_max as usize,
         batch_max: batch_max.min(queue_max).min(BATCH_MAX) as usize,
-        delay: variables.get("OTEL_BSP_SCHEDULE_DELAY")?.milliseconds(1000)?,
+        delay: variables.get("OTEL_BSP_SCHEDULE_DELAY")?.parse_millis(1000)?,
     })
 }
 
 /// The process's environment.
-struct Variables(BTreeMap<OsString, OsString>);
+struct EnvVars(BTreeMap<OsString, OsString>);
 
 /// One variable, whose value is empty if it is not set.
-struct Variable<'a> {
+struct EnvVar<'a> {
     name: String,
     value: &'a str,
 }
 
-impl Variables {
+impl EnvVars {
     fn new(variables: impl Iterator<Item = (OsString, OsString)>) -> Self {
         Self(variables.collect())
     }
 
-    fn get(&self, name: &str) -> Result<Variable<'_>, TracesError> {
+    fn get(&self, name: &str) -> Result<EnvVar<'_>, TracesError> {
         let value = self
             .0
             .get(&OsString::from(name))
             .map_or(Some(""), |value| value.to_str());
-        let mut variable = Variable {
+        let mut variable = EnvVar {
             name: name.to_owned(),
             value: "",
         };
         let value = value.filter(|value| value.len() <= VARIABLE_BYTES_MAX);
-        let why = format!("must be at most {VARIABLE_BYTES_MAX} bytes of UTF-8");
-        variable.value = value.ok_or_else(|| variable.error(why))?.trim();
+        let reason = format!("must be at most {VARIABLE_BYTES_MAX} bytes of UTF-8");
+        variable.value = value.ok_or_else(|| variable.error(reason))?.trim();
         Ok(variable)
     }
 
     /// Returns the exporter's variable for traces if it is set, or else the one for all signals.
-    fn otlp(&self, suffix: &str) -> Result<Variable<'_>, TracesError> {
+    fn get_otlp(&self, suffix: &str) -> Result<EnvVar<'_>, TracesError> {
         let specific = self.get(&format!("OTEL_EXPORTER_OTLP_TRACES_{suffix}"))?;
         match specific.value {
             "" => self.get(&format!("OTEL_EXPORTER_OTLP_{suffix}")),
@@ -298,19 +303,19 @@ impl Variables {
     }
 }
 
-impl Variable<'_> {
-    fn choice<T: Copy>(&self, choices: &[(&str, T)]) -> Result<Option<T>, TracesError> {
+impl EnvVar<'_> {
+    fn parse_choice<T: Copy>(&self, choices: &[(&str, T)]) -> Result<Option<T>, TracesError> {
         let found = choices
             .iter()
             .find(|(name, _)| name.eq_ignore_ascii_case(self.value));
         if found.is_none() && !self.value.is_empty() {
             let names: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
-            return Err(self.must_be(&format!("one of {}", names.join(", "))));
+            return Err(self.invalid_value_error(&format!("one of {}", names.join(", "))));
         }
         Ok(found.map(|(_, choice)| *choice))
     }
 
-    fn number(&self, range: RangeInclusive<u32>, default: u32) -> Result<u32, TracesError> {
+    fn parse_number(&self, range: RangeInclusive<u32>, default: u32) -> Result<u32, TracesError> {
         if self.value.is_empty() {
             return Ok(default);
         }
@@ -320,7 +325,7 @@ impl Variable<'_> {
             .ok()
             .filter(|number| range.contains(number));
         number.ok_or_else(|| {
-            self.must_be(&format!(
+            self.invalid_value_error(&format!(
                 "a whole number from {} to {}",
                 range.start(),
                 range.end()
@@ -328,12 +333,14 @@ impl Variable<'_> {
         })
     }
 
-    fn milliseconds(&self, default: u32) -> Result<Duration, TracesError> {
-        Ok(Duration::from_millis(self.number(MILLISECONDS, default)?.into()))
+    fn parse_millis(&self, default: u32) -> Result<Duration, TracesError> {
+        Ok(Duration::from_millis(
+            self.parse_number(MILLISECONDS, default)?.into(),
+        ))
     }
 
     /// Parses a list such as `a=1,b=two%20words`.
-    fn pairs(&self) -> Result<Vec<(String, String)>, TracesError> {
+    fn parse_pairs(&self) -> Result<Vec<(String, String)>, TracesError> {
         let decoded = |text: &str| Some(percent_decode_str(text.trim()).decode_utf8().ok()?.into_owned());
         let entries = self.value.split(',').filter(|entry| !entry.trim().is_empty());
         let pairs = (1_u32..).zip(entries).map(|(number, entry)| {
@@ -348,33 +355,35 @@ impl Variable<'_> {
     }
 
     /// Reads the file that the variable names. Errors omit the value, because it could be a pasted private key.
-    fn file(&self) -> Result<String, TracesError> {
+    fn read_file(&self) -> Result<String, TracesError> {
         let text = text_file::read(Path::new(self.value));
         text.map_err(|error| self.error(format!("must be the path of a readable file: {error}")))
     }
 
     /// Reads the PEM file of certificates that the variable names. Returns an empty string if it is not set.
-    fn certificates(&self) -> Result<String, TracesError> {
+    fn read_certificates(&self) -> Result<String, TracesError> {
         if self.value.is_empty() {
             return Ok(String::new());
         }
-        let pem = self.file()?;
+        let pem = self.read_file()?;
         match trust::parse_certificates(&pem) {
             Ok(found) if !found.is_empty() => Ok(pem),
-            Ok(_) | Err(_) => Err(self.must_be("the path of a file with certificates in PEM format")),
+            Ok(_) | Err(_) => {
+                Err(self.invalid_value_error("the path of a file with certificates in PEM format"))
+            }
         }
     }
 
     /// Returns an error that quotes the value.
-    fn must_be(&self, expected: &str) -> TracesError {
-        let shown: String = self.value.chars().take(SHOWN_MAX).collect();
+    fn invalid_value_error(&self, expected: &str) -> TracesError {
+        let shown: String = self.value.chars().take(QUOTED_CHARS_MAX).collect();
         self.error(format!("must be {expected}, got `{}`", shown.escape_debug()))
     }
 
-    fn error(&self, why: impl Into<String>) -> TracesError {
+    fn error(&self, reason: impl Into<String>) -> TracesError {
         TracesError::Variable {
             name: self.name.clone(),
-            why: why.into(),
+            reason: reason.into(),
         }
     }
 }

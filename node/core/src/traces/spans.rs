@@ -27,7 +27,7 @@ const ERROR_TYPE: &str = "error.type";
 /// The span of a publish call that is in progress.
 pub(crate) struct PublishSpan {
     tracer: &'static Tracer,
-    own: Arc<TraceContext>,
+    own_context: Arc<TraceContext>,
     parent: Option<Arc<TraceContext>>,
     start: SystemTime,
     /// The tenant that the call's events name, if they all name the same one.
@@ -37,12 +37,12 @@ pub(crate) struct PublishSpan {
 impl PublishSpan {
     /// The span's own trace context, which is stored with events whose publisher sent none.
     pub(crate) fn context(&self) -> Arc<TraceContext> {
-        Arc::clone(&self.own)
+        Arc::clone(&self.own_context)
     }
 
     /// Ends the span. Each result is an event's id and whether it is a duplicate, or the reason of its API error.
     pub(crate) fn end(self, results: impl Iterator<Item = Result<(EventId, bool), &'static str>>) {
-        if self.own.flags & SAMPLED == 0 {
+        if self.own_context.flags & SAMPLED == 0 {
             return;
         }
         let (mut events, mut duplicates, mut rejected) = (0_i64, 0_i64, 0_i64);
@@ -72,7 +72,7 @@ impl PublishSpan {
         attributes.extend(event.map(|event| KeyValue::new(EVENT_ID, event.to_string())));
         let span = self
             .tracer
-            .span(&self.own, self.parent.as_deref(), attributes, error);
+            .base_span(&self.own_context, self.parent.as_deref(), attributes, error);
         self.tracer.queue.push(SpanData {
             name: "publish".into(),
             span_kind: SpanKind::Server,
@@ -85,7 +85,7 @@ impl PublishSpan {
 
 impl Tracer {
     /// Starts the span of a publish call. `tenants` yields the tenant of each event.
-    pub(crate) fn publish<'a>(
+    pub(crate) fn start_publish_span<'a>(
         &'static self,
         parent: Option<Arc<TraceContext>>,
         mut tenants: impl Iterator<Item = &'a str>,
@@ -95,7 +95,7 @@ impl Tracer {
             .filter(|first| tenants.all(|other| other == *first));
         PublishSpan {
             tracer: self,
-            own: Arc::new(self.child_of(parent.as_deref())),
+            own_context: Arc::new(self.new_child_context(parent.as_deref())),
             parent,
             start: SystemTime::now(),
             tenant: tenant.map(str::to_owned),
@@ -103,10 +103,10 @@ impl Tracer {
     }
 
     /// Records the span of a finished attempt, as a child of the event's trace context and with a link to it.
-    pub(crate) fn attempt(&self, tenant: &str, due: &DueDelivery, attempt: &Attempt) {
+    pub(crate) fn record_attempt_span(&self, tenant: &str, due: &DueDelivery, attempt: &Attempt) {
         let parent = due.event.new.details.trace.as_deref();
-        let own = self.child_of(parent);
-        if own.flags & SAMPLED == 0 {
+        let own_context = self.new_child_context(parent);
+        if own_context.flags & SAMPLED == 0 {
             return;
         }
         let delivery = DeliveryId {
@@ -122,7 +122,7 @@ impl Tracer {
             KeyValue::new("pushrail.delivery.id", delivery.to_string()),
             KeyValue::new("pushrail.delivery.run", i64::from(attempt.run.0)),
             KeyValue::new("pushrail.attempt.number", i64::from(attempt.number.0)),
-            KeyValue::new("pushrail.attempt.result", result(attempt.verdict)),
+            KeyValue::new("pushrail.attempt.result", verdict_label(attempt.verdict)),
         ];
         let status = attempt.observed.status.map(i64::from);
         attributes.extend(status.map(|status| KeyValue::new("pushrail.attempt.status_code", status)));
@@ -143,12 +143,12 @@ impl Tracer {
             start_time,
             end_time: start_time + attempt.duration.as_duration(),
             links,
-            ..self.span(&own, parent, attributes, error)
+            ..self.base_span(&own_context, parent, attributes, error)
         });
     }
 
     /// Creates the context of a new span, and decides whether the span is sampled.
-    fn child_of(&self, parent: Option<&TraceContext>) -> TraceContext {
+    fn new_child_context(&self, parent: Option<&TraceContext>) -> TraceContext {
         let mut context = parent.cloned().unwrap_or_else(|| TraceContext {
             trace_id: rand::random::<u128>().max(1),
             span_id: 0,
@@ -167,16 +167,16 @@ impl Tracer {
     }
 
     /// Returns the parts that all spans have in common. The caller sets the name, the kind and the times.
-    fn span(
+    fn base_span(
         &self,
-        own: &TraceContext,
+        own_context: &TraceContext,
         parent: Option<&TraceContext>,
         mut attributes: Vec<KeyValue>,
         error: Option<&'static str>,
     ) -> SpanData {
         attributes.extend(error.map(|error| KeyValue::new(ERROR_TYPE, error)));
         SpanData {
-            span_context: span_context(own, false),
+            span_context: span_context(own_context, false),
             parent_span_id: parent.map_or(SpanId::INVALID, |parent| parent.span_id.into()),
             parent_span_is_remote: parent.is_some(),
             span_kind: SpanKind::Internal,
@@ -203,7 +203,7 @@ fn span_context(context: &TraceContext, is_remote: bool) -> SpanContext {
     )
 }
 
-fn result(verdict: Verdict) -> &'static str {
+fn verdict_label(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Settle => "delivered",
         Verdict::Retry { .. } => "retry",

@@ -19,17 +19,17 @@ use pushrail_raft::hints::ChangeSubscription;
 use pushrail_raft::replica::Replica;
 use tracing::{debug, info};
 
-use crate::keyring::{Keyring, Locked};
+use crate::keyring::{Keyring, SealError};
 use crate::metrics::CREDENTIALS_SEALED_ANEW_TOTAL;
-use crate::upkeep::settings::read;
+use crate::upkeep::settings::read_state;
 
 /// The number of rows per round. At this rate, scanning 100,000 destinations takes about half a minute.
-const ROWS: usize = 1000;
+const ROWS_PER_ROUND: usize = 1000;
 /// How long to wait for this node to apply a command.
-const APPLIED_WITHIN: Duration = Duration::from_secs(2);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Tracks the destinations whose credentials remain to be checked for re-encryption or expiry.
-pub(crate) struct Credentials {
+pub(crate) struct CredentialRewrapper {
     keyring: Arc<Keyring>,
     changes: ChangeSubscription,
     /// The term in which the last round succeeded.
@@ -41,7 +41,7 @@ pub(crate) struct Credentials {
     due: BTreeSet<(Timestamp, DestinationRef)>,
 }
 
-impl Credentials {
+impl CredentialRewrapper {
     pub(crate) fn new(keyring: Arc<Keyring>, changes: ChangeSubscription) -> Self {
         Self {
             keyring,
@@ -68,7 +68,9 @@ impl Credentials {
             self.due.first().filter(|(at, _)| *at <= now)?;
             self.due.pop_first()
         });
-        due.take(ROWS).map(|(_, of)| of).collect()
+        due.take(ROWS_PER_ROUND)
+            .map(|(_, destination_ref)| destination_ref)
+            .collect()
     }
 
     /// Checks the next destinations. An error means that the node cannot read its state.
@@ -76,9 +78,9 @@ impl Credentials {
         let now = replica.lease().state_now();
         let due = self.take_due(term, now);
         let (keyring, scan) = (Arc::clone(&self.keyring), self.scan.take());
-        let found = read(replica, move |view| {
+        let found = read_state(replica, move |view| {
             let (mut rows, next) = match scan {
-                Some(after) => config::all_destinations(view, after.as_deref(), ROWS)?,
+                Some(after) => config::all_destinations(view, after.as_deref(), ROWS_PER_ROUND)?,
                 None => (Vec::new(), None),
             };
             for (partition, tenant, number) in due {
@@ -86,24 +88,30 @@ impl Credentials {
                 let destination = destination.filter(|destination| !destination.is_removed());
                 rows.extend(destination.map(|destination| (partition, tenant, destination)));
             }
-            let (mut wanted, mut expiries) = (Vec::new(), Vec::new());
-            for placed @ (partition, tenant, destination) in &rows {
-                wanted.extend(rewrap(view, &keyring, placed, now)?);
+            let (mut rewraps, mut expiries) = (Vec::new(), Vec::new());
+            for row @ (partition, tenant, destination) in &rows {
+                rewraps.extend(plan_rewrap(view, &keyring, row, now)?);
                 let until = destination.previous.iter().map(|previous| previous.until);
-                let of = (*partition, *tenant, destination.number);
-                expiries.extend(until.filter(|until| *until > now).map(|until| (until, of)));
+                let destination_ref = (*partition, *tenant, destination.number);
+                expiries.extend(
+                    until
+                        .filter(|until| *until > now)
+                        .map(|until| (until, destination_ref)),
+                );
             }
-            Ok((wanted, expiries, next))
+            Ok((rewraps, expiries, next))
         });
-        let (wanted, expiries, next) = found.await?;
+        let (rewraps, expiries, next) = found.await?;
         self.scan = next.map(Some);
         self.due.extend(expiries);
-        let (sealed, over): (Vec<_>, Vec<_>) = wanted.into_iter().partition(|(why, _)| *why == Why::Key);
+        let (sealed, expired): (Vec<_>, Vec<_>) = rewraps
+            .into_iter()
+            .partition(|(reason, _)| *reason == RewrapReason::OutdatedKey);
         for credentials in sealed
             .chunks(limits::COMMAND_REWRAPS_MAX)
-            .chain(over.chunks(limits::COMMAND_REWRAPS_MAX))
+            .chain(expired.chunks(limits::COMMAND_REWRAPS_MAX))
         {
-            let why = credentials.first().map(|(why, _)| *why);
+            let reason = credentials.first().map(|(reason, _)| *reason);
             let credentials = credentials.iter().map(|(_, rewrap)| rewrap.clone());
             let command = Command::RewrapCredentials(RewrapCredentials {
                 credentials: credentials.collect(),
@@ -111,12 +119,12 @@ impl Credentials {
             match replica.propose_as_leader(term, command).await {
                 Ok(proposed) => {
                     if let Response::Advanced { rows, .. } = proposed.response
-                        && why == Some(Why::Key)
+                        && reason == Some(RewrapReason::OutdatedKey)
                     {
                         info!(count = rows, index = %proposed.index, "credentials re-encrypted");
                         counter!(CREDENTIALS_SEALED_ANEW_TOTAL).increment(rows.into());
                     }
-                    replica.await_applied(proposed.index, APPLIED_WITHIN).await.ok();
+                    replica.await_applied(proposed.index, APPLY_TIMEOUT).await.ok();
                 }
                 Err(error) => {
                     debug!(%error, "failed to re-encrypt credentials; retrying");
@@ -131,36 +139,36 @@ impl Credentials {
 
 /// Why a credential is rewritten.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Why {
+enum RewrapReason {
     /// The credential is not encrypted with the keyring's first key.
-    Key,
+    OutdatedKey,
     /// A previous credential has expired.
-    Time,
+    PreviousExpired,
 }
 
 /// Returns a destination's rewritten credentials, if they need rewriting. Credentials that this node cannot decrypt are
 /// left unchanged, because the next leader may have the key.
-fn rewrap(
+fn plan_rewrap(
     view: &dyn StoreReader,
     keyring: &Keyring,
     (partition, tenant, destination): &TenantDestination,
     now: Timestamp,
-) -> Result<Option<(Why, RewrappedCredential)>, StoreError> {
-    let living = || {
+) -> Result<Option<(RewrapReason, RewrappedCredential)>, StoreError> {
+    let unexpired = || {
         destination
             .previous
             .iter()
             .filter(|previous| previous.until > now)
     };
-    let sealed_anew = keyring.needs_resealing(&destination.spec.credential)
-        || living().any(|previous| keyring.needs_resealing(&previous.credential));
-    if !sealed_anew && living().count() == destination.previous.len() {
+    let needs_reseal = keyring.needs_resealing(&destination.spec.credential)
+        || unexpired().any(|previous| keyring.needs_resealing(&previous.credential));
+    if !needs_reseal && unexpired().count() == destination.previous.len() {
         return Ok(None);
     }
     let Some(owner) = config::tenant_by_number(view, *partition, *tenant)? else {
         return Ok(None);
     };
-    let anew = |stored: &bytes::Bytes| -> Result<bytes::Bytes, Locked> {
+    let reseal = |stored: &bytes::Bytes| -> Result<bytes::Bytes, SealError> {
         if !keyring.needs_resealing(stored) {
             return Ok(stored.clone());
         }
@@ -168,22 +176,26 @@ fn rewrap(
         keyring.seal(&owner.id, &destination.id, &plain)
     };
     let all = || {
-        Ok::<_, Locked>(RewrappedCredential {
+        Ok::<_, SealError>(RewrappedCredential {
             partition: *partition,
             tenant: *tenant,
             destination: destination.number,
             revision: destination.credential_revision,
-            credential: anew(&destination.spec.credential)?,
-            previous: living()
+            credential: reseal(&destination.spec.credential)?,
+            previous: unexpired()
                 .map(|previous| {
                     Ok(PreviousCredential {
-                        credential: anew(&previous.credential)?,
+                        credential: reseal(&previous.credential)?,
                         ..previous.clone()
                     })
                 })
-                .collect::<Result<_, Locked>>()?,
+                .collect::<Result<_, SealError>>()?,
         })
     };
-    let why = if sealed_anew { Why::Key } else { Why::Time };
-    Ok(all().ok().map(|rewrap| (why, rewrap)))
+    let reason = if needs_reseal {
+        RewrapReason::OutdatedKey
+    } else {
+        RewrapReason::PreviousExpired
+    };
+    Ok(all().ok().map(|rewrap| (reason, rewrap)))
 }

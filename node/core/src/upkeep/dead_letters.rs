@@ -4,14 +4,14 @@ use pushrail_machine::command::{Command, ExpireDeadLetters};
 use pushrail_machine::query::upkeep::expired_dead_letters;
 use pushrail_model::change::Actor;
 
-use crate::upkeep::{Interrupted, RetentionRun};
+use crate::upkeep::{RetentionError, RetentionRun};
 
 /// The actor name under which the change log records expired dead letters. The records have no client address for this
 /// actor.
 const ACTOR: &str = "retention";
 
 /// Expires dead letters; returns their number.
-pub(super) async fn expire(retention: &RetentionRun) -> Result<u64, Interrupted> {
+pub(super) async fn expire(retention: &RetentionRun) -> Result<u64, RetentionError> {
     let mut expired = 0;
     let actor = Actor {
         name: ACTOR.to_owned(),
@@ -20,7 +20,7 @@ pub(super) async fn expire(retention: &RetentionRun) -> Result<u64, Interrupted>
     };
     loop {
         let commands = retention
-            .query(|keepers, read, now| expired_dead_letters::find_expired(read, keepers, now))
+            .query(|tenants, read, now| expired_dead_letters::find_expired(read, tenants, now))
             .await?;
         let mut moved = false;
         for command in commands {
@@ -29,7 +29,7 @@ pub(super) async fn expire(retention: &RetentionRun) -> Result<u64, Interrupted>
                 ..command
             };
             let result = retention
-                .propose("dead_letters", Command::ExpireDeadLetters(command))
+                .propose_deletion("dead_letters", Command::ExpireDeadLetters(command))
                 .await?;
             expired += result.dropped;
             moved |= result.moved;

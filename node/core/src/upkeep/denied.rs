@@ -3,10 +3,10 @@
 use pushrail_machine::command::{Command, RecordDenied};
 use pushrail_machine::query::api_keys;
 
-use crate::upkeep::{Interrupted, RetentionRun};
+use crate::upkeep::{RetentionError, RetentionRun};
 
 /// Deletes old records, if there are any.
-pub(super) async fn drop_all(retention: &RetentionRun) -> Result<(), Interrupted> {
+pub(super) async fn delete_expired(retention: &RetentionRun) -> Result<(), RetentionError> {
     let is_due = retention.query(|_, read, now| api_keys::has_expired_denials(read, now));
     if !is_due.await? {
         return Ok(());
@@ -17,5 +17,5 @@ pub(super) async fn drop_all(retention: &RetentionRun) -> Result<(), Interrupted
         denied: Vec::new(),
     });
     let proposed = retention.replica.propose_as_leader(retention.term, command).await;
-    proposed.map(drop).map_err(|_| Interrupted::Refused)
+    proposed.map(drop).map_err(|_| RetentionError::Rejected)
 }

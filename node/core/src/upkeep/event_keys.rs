@@ -8,11 +8,11 @@ use pushrail_raft::replica::Replica;
 use tracing::debug;
 
 use crate::keyring::Keyring;
-use crate::upkeep::settings::read;
+use crate::upkeep::settings::read_state;
 
 /// Checks the next page of keys after `after`, and advances `after`. An error means that the node cannot read its
 /// state.
-pub(super) async fn advance(
+pub(super) async fn reseal_next_page(
     replica: &Replica,
     term: u64,
     keyring: &Keyring,
@@ -22,12 +22,12 @@ pub(super) async fn advance(
         return Ok(());
     }
     let from = after.take();
-    let found = read(replica, move |view| {
+    let found = read_state(replica, move |view| {
         working_keys::list(view, from.as_ref(), limits::COMMAND_KEYS_MAX)
     })
     .await?;
     *after = found.get(limits::COMMAND_KEYS_MAX - 1).cloned();
-    let anew = |key: SealedKey| {
+    let reseal = |key: SealedKey| {
         let tenant = (key.event.partition, key.tenant);
         let plain = keyring.open_event_key(tenant, &key.sealed).ok()?;
         Some(SealedKey {
@@ -38,7 +38,7 @@ pub(super) async fn advance(
     let retiring = found
         .into_iter()
         .filter(|key| keyring.needs_resealing(&key.sealed));
-    let keys: Vec<_> = retiring.filter_map(anew).collect();
+    let keys: Vec<_> = retiring.filter_map(reseal).collect();
     if !keys.is_empty()
         && let Err(error) = replica
             .propose_as_leader(term, Command::RewrapKeys(RewrapKeys { keys }))

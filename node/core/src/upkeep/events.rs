@@ -5,37 +5,43 @@ use pushrail_machine::query::upkeep::{TenantRetention, events};
 use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::time::Timestamp;
 
-use crate::upkeep::{Interrupted, RetentionRun};
+use crate::upkeep::{RetentionError, RetentionRun};
 
 /// Deletes all expired events, except for those that must be retained. Returns the number of deleted events.
-pub(super) async fn drop_all(retention: &RetentionRun) -> Result<u64, Interrupted> {
+pub(super) async fn delete_expired(retention: &RetentionRun) -> Result<u64, RetentionError> {
     let mut dropped = 0;
-    let mut place = 0;
+    let mut start_index = 0;
     loop {
         let found = retention
-            .query(move |keepers, read, now| first_from(read, keepers, place, now))
+            .query(move |tenants, read, now| find_next_expired(read, tenants, start_index, now))
             .await?;
-        let Some((of, command)) = found else {
+        let Some((tenant_index, command)) = found else {
             return Ok(dropped);
         };
-        let result = retention.propose("events", Command::DropEvents(command)).await?;
+        let result = retention
+            .propose_deletion("events", Command::DropEvents(command))
+            .await?;
         dropped += result.dropped;
         // Stay with the same tenant while there is progress. If a command changes nothing, that tenant waits for the
         // next run.
-        place = if result.moved { of } else { of + 1 };
+        start_index = if result.moved {
+            tenant_index
+        } else {
+            tenant_index + 1
+        };
     }
 }
 
-/// Finds the first tenant with expired events, starting at the index `place`.
-fn first_from(
+/// Finds the first tenant with expired events, starting at the index `start_index`.
+fn find_next_expired(
     read: &dyn StoreReader,
-    keepers: &[TenantRetention],
-    place: usize,
+    tenants: &[TenantRetention],
+    start_index: usize,
     now: Timestamp,
 ) -> Result<Option<(usize, DropEvents)>, StoreError> {
-    for (of, keeper) in keepers.iter().enumerate().skip(place) {
-        if let Some(command) = events::find_expired(read, keeper, now)? {
-            return Ok(Some((of, command)));
+    for (tenant_index, tenant) in tenants.iter().enumerate().skip(start_index) {
+        if let Some(command) = events::find_expired(read, tenant, now)? {
+            return Ok(Some((tenant_index, command)));
         }
     }
     Ok(None)

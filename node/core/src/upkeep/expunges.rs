@@ -5,17 +5,17 @@ use pushrail_machine::query::expunges;
 use pushrail_model::response::Response;
 use pushrail_raft::replica::Replica;
 
-use crate::upkeep::settings::read;
+use crate::upkeep::settings::read_state;
 
 /// The maximum number of steps per round, so that other work is not starved.
-const STEPS: usize = 16;
+const STEPS_PER_ROUND: usize = 16;
 
 /// Continues an unfinished erasure. An error means that the node cannot read its state.
 pub(super) async fn advance(replica: &Replica, term: u64) -> Result<(), String> {
-    let Some(step) = read(replica, |view| expunges::next_step(view)).await? else {
+    let Some(step) = read_state(replica, |view| expunges::next_step(view)).await? else {
         return Ok(());
     };
-    for _ in 0..STEPS {
+    for _ in 0..STEPS_PER_ROUND {
         let proposed = replica
             .propose_as_leader(term, Command::AdvanceExpunge(step.clone()))
             .await;

@@ -5,7 +5,7 @@
 //! a repeated step or a step from a previous leader has no effect.
 
 mod backfill;
-mod pace;
+mod rate_limiter;
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -28,13 +28,13 @@ use pushrail_model::time::{Span, Timestamp};
 use tracing::{debug, info};
 
 use crate::convert;
-use crate::operations::Operations;
-use crate::telemetry::chain;
-use crate::upkeep::jobs::backfill::Backfills;
-use crate::upkeep::jobs::pace::Pace;
+use crate::operations::ApiOperations;
+use crate::telemetry::error_chain;
+use crate::upkeep::jobs::backfill::BackfillTasks;
+use crate::upkeep::jobs::rate_limiter::JobRateLimiter;
 
 /// How often the leader advances jobs. This limits a job to about 2,500 deliveries per second.
-const INTERVAL: Duration = Duration::from_millis(100);
+const ROUND_INTERVAL: Duration = Duration::from_millis(100);
 /// The maximum number of jobs that one round advances. The next round continues with the others.
 const JOBS_MAX: usize = 64;
 /// A replay waits while more than this many deliveries are due at its destination. A new event therefore waits behind
@@ -44,40 +44,40 @@ const DUE_AHEAD_MAX: usize = 256;
 /// does not affect. Reading this many takes about 20 ms.
 const READ_AHEAD_MAX: usize = 20_000;
 /// How long to wait for this node to apply a command.
-const APPLIED_WITHIN: Duration = Duration::from_secs(2);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Advances jobs while this node is the leader, until the future is dropped. Returns only on a fatal error, with the
 /// reason. The node must then stop.
-pub(crate) async fn run(operations: Operations) -> String {
+pub(crate) async fn run(operations: ApiOperations) -> String {
     let replica = operations.replica();
-    let mut memory = Memory::default();
-    let mut backfills = Backfills::default();
+    let mut scheduler = JobSchedulerState::default();
+    let mut backfills = BackfillTasks::default();
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep(ROUND_INTERVAL).await;
         let Some(leadership) = replica.leadership().filter(|_| !replica.is_awaiting_resume()) else {
-            memory = Memory::default();
+            scheduler = JobSchedulerState::default();
             continue;
         };
         // Order: check which backfills are busy before taking the view, so that the view includes the last step of
         // every backfill that is not busy.
-        let busy = backfills.busy();
+        let busy = backfills.running_jobs();
         let view = replica.view();
         // Query on a blocking thread. The rows are few and usually in memory, but the store may block.
         let found = tokio::task::spawn_blocking(move || {
-            let steps = next_steps(&view, &mut memory)?;
-            Ok::<_, StoreError>((steps, memory))
+            let steps = next_steps(&view, &mut scheduler)?;
+            Ok::<_, StoreError>((steps, scheduler))
         });
         let steps = match found.await {
             Ok(Ok((steps, seen))) => {
-                memory = seen;
+                scheduler = seen;
                 steps
             }
-            Ok(Err(error)) => return chain(&error),
+            Ok(Err(error)) => return error_chain(&error),
             Err(error) => return error.to_string(),
         };
-        for (place, taken_max) in std::mem::take(&mut memory.backfills) {
-            if !busy.contains(&place) {
-                backfills.start_step(&operations, leadership.term, place, taken_max);
+        for (job_key, taken_max) in std::mem::take(&mut scheduler.backfills) {
+            if !busy.contains(&job_key) {
+                backfills.start_step(&operations, leadership.term, job_key, taken_max);
             }
         }
         for step in steps {
@@ -90,7 +90,7 @@ pub(crate) async fn run(operations: Operations) -> String {
                     {
                         info!(job = %JobId(number), ?state, "job ended");
                     }
-                    replica.await_applied(proposed.index, APPLIED_WITHIN).await.ok();
+                    replica.await_applied(proposed.index, APPLY_TIMEOUT).await.ok();
                 }
                 Err(error) => {
                     debug!(%error, "job step failed; retrying");
@@ -103,7 +103,7 @@ pub(crate) async fn run(operations: Operations) -> String {
 
 /// What the leader remembers from earlier rounds.
 #[derive(Debug, Default)]
-struct Memory {
+struct JobSchedulerState {
     /// Whether all dead letters have been counted by cause.
     counted: bool,
     /// Whether all failed attempts have been indexed.
@@ -115,120 +115,130 @@ struct Memory {
     /// others.
     last: Option<JobRef>,
     /// The rate limiter of each job that has a rate limit.
-    paces: HashMap<JobRef, Pace>,
+    rate_limiters: HashMap<JobRef, JobRateLimiter>,
     /// The backfills that may take a step now, each with the maximum number of events for that step.
     backfills: Vec<(JobRef, usize)>,
 }
 
 /// Returns the steps that can be taken now, one for each job.
-fn next_steps(view: &dyn StoreReader, memory: &mut Memory) -> Result<Vec<Command>, StoreError> {
+fn next_steps(view: &dyn StoreReader, scheduler: &mut JobSchedulerState) -> Result<Vec<Command>, StoreError> {
     let mut steps = Vec::new();
     if query::cluster(view)?.is_none() {
         return Ok(steps);
     }
-    if !memory.counted {
+    if !scheduler.counted {
         match dead_letters::counting_cursor(view)? {
-            None => memory.counted = true,
+            None => scheduler.counted = true,
             Some(from) => steps.push(Command::CountCauses(CountCauses {
                 from,
-                read_max: bound(limits::JOB_STEP_READ_MAX),
+                read_max: saturating_u32(limits::JOB_STEP_READ_MAX),
             })),
         }
     }
-    if !memory.indexed {
+    if !scheduler.indexed {
         match index::next_step(view)? {
             IndexingState::NotYet => {}
             IndexingState::Step(step) => steps.push(Command::IndexAttempts(step)),
-            IndexingState::Done => memory.indexed = true,
+            IndexingState::Done => scheduler.indexed = true,
         }
     }
-    let running = jobs::list_running(view, memory.last, JOBS_MAX)?;
-    memory.last = running
+    let running = jobs::list_running(view, scheduler.last, JOBS_MAX)?;
+    scheduler.last = running
         .last()
         .map(|(partition, tenant, job)| (*partition, *tenant, job.number));
-    // If this round covers all running jobs, any entry in `memory` for another job or destination is obsolete and can
+    // If this round covers all running jobs, any entry in `scheduler` for another job or destination is obsolete and can
     // be discarded.
     let running_all = running.len() < JOBS_MAX;
-    let mut looked_at_all = running_all;
+    let mut checked_all = running_all;
     let mut heads = HashMap::new();
-    let mut paces = HashMap::new();
+    let mut rate_limiters = HashMap::new();
     let now = Instant::now();
     for (partition, tenant, job) in running {
         let mut taken_max = limits::JOB_STEP_TAKEN_MAX;
         if job.rate > 0 {
-            let place = (partition, tenant, job.number);
-            let mut pace = memory
-                .paces
-                .remove(&place)
-                .unwrap_or_else(|| Pace::new(job.rate, job.taken, now));
-            taken_max = taken_max.min(pace.allowed(job.taken, now));
-            paces.insert(place, pace);
+            let job_key = (partition, tenant, job.number);
+            let mut rate_limiter = scheduler
+                .rate_limiters
+                .remove(&job_key)
+                .unwrap_or_else(|| JobRateLimiter::new(job.rate, job.taken, now));
+            taken_max = taken_max.min(rate_limiter.next_allowance(job.taken, now));
+            rate_limiters.insert(job_key, rate_limiter);
         }
         if taken_max == 0 {
-            looked_at_all = false;
+            checked_all = false;
             continue;
         }
         if job.kind != JobKind::Discard {
-            taken_max = taken_max.min(room(view, (partition, tenant), &job, memory, &mut heads)?);
+            taken_max = taken_max.min(step_capacity(
+                view,
+                (partition, tenant),
+                &job,
+                scheduler,
+                &mut heads,
+            )?);
         }
         if taken_max > 0 && is_backfilling(view, (partition, tenant), &job)? {
-            taken_max = taken_max.min(room_in_quota(view, (partition, tenant))?);
+            taken_max = taken_max.min(remaining_quota(view, (partition, tenant))?);
             let step = ((partition, tenant, job.number), taken_max);
-            memory.backfills.extend((taken_max > 0).then_some(step));
+            scheduler.backfills.extend((taken_max > 0).then_some(step));
         } else if taken_max > 0 {
             steps.push(Command::AdvanceJob(AdvanceJob {
                 partition,
                 tenant,
                 job: job.number,
                 from: job.cursor,
-                taken_max: bound(taken_max),
-                read_max: bound(limits::JOB_STEP_READ_MAX),
+                taken_max: saturating_u32(taken_max),
+                read_max: saturating_u32(limits::JOB_STEP_READ_MAX),
                 skipped_range: replays::find_skipped_range(view, (partition, tenant), &job, READ_AHEAD_MAX)?,
             }));
         }
     }
-    if looked_at_all {
-        memory.heads = heads;
+    if checked_all {
+        scheduler.heads = heads;
     } else {
-        memory.heads.extend(heads);
+        scheduler.heads.extend(heads);
     }
     if running_all {
-        memory.paces = paces;
+        scheduler.rate_limiters = rate_limiters;
     } else {
-        memory.paces.extend(paces);
+        scheduler.rate_limiters.extend(rate_limiters);
     }
     Ok(steps)
 }
 
 /// Whether a job is a backfill whose destination still exists. If the destination has been deleted, an ordinary job
 /// step ends the backfill.
-fn is_backfilling(view: &dyn StoreReader, of: (Partition, TenantNo), job: &Job) -> Result<bool, StoreError> {
+fn is_backfilling(
+    view: &dyn StoreReader,
+    tenant_key: (Partition, TenantNo),
+    job: &Job,
+) -> Result<bool, StoreError> {
     if job.kind != JobKind::Backfill {
         return Ok(false);
     }
-    let destination = config::destination_by_number(view, of.0, of.1, job.destination)?;
+    let destination = config::destination_by_number(view, tenant_key.0, tenant_key.1, job.destination)?;
     Ok(destination.is_some_and(|destination| !destination.is_removed()))
 }
 
 /// Returns how many deliveries a backfill may add. A backfill uses at most half of the tenant's quota of waiting
 /// deliveries, so that the tenant can still publish.
-fn room_in_quota(view: &dyn StoreReader, of: (Partition, TenantNo)) -> Result<usize, StoreError> {
-    let tenant = config::tenant_by_number(view, of.0, of.1)?;
+fn remaining_quota(view: &dyn StoreReader, tenant_key: (Partition, TenantNo)) -> Result<usize, StoreError> {
+    let tenant = config::tenant_by_number(view, tenant_key.0, tenant_key.1)?;
     let Some(tenant) = tenant.filter(|tenant| tenant.quota.deliveries_waiting > 0) else {
         return Ok(usize::MAX);
     };
     let share = tenant.quota.deliveries_waiting.div_ceil(2);
-    let room = share.saturating_sub(query::quota::count_scheduled(view, &tenant)?);
-    Ok(usize::try_from(room).unwrap_or(usize::MAX))
+    let remaining = share.saturating_sub(query::quota::count_scheduled(view, &tenant)?);
+    Ok(usize::try_from(remaining).unwrap_or(usize::MAX))
 }
 
 /// Returns how many deliveries a job's next step may make due at its current destination. If that destination was
 /// deleted, the step is still allowed, so that it can end the job.
-fn room(
+fn step_capacity(
     view: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
     job: &Job,
-    memory: &Memory,
+    scheduler: &JobSchedulerState,
     heads: &mut HashMap<QueueKey, (Timestamp, EventSeq)>,
 ) -> Result<usize, StoreError> {
     let number = match job.destination {
@@ -245,7 +255,7 @@ fn room(
         tenant,
         destination: destination.number,
     };
-    let from = memory
+    let from = scheduler
         .heads
         .get(&queue)
         .copied()
@@ -256,24 +266,24 @@ fn room(
     // deliveries cannot become due earlier.
     heads.insert(queue, due.first().copied().unwrap_or((now, EventSeq::ZERO)));
     let recent = query::health::recent_counts(view, (partition, tenant), destination.number, now)?;
-    let ahead = in_a_second(&destination.spec, recent).min(DUE_AHEAD_MAX);
+    let ahead = estimate_events_per_second(&destination.spec, recent).min(DUE_AHEAD_MAX);
     Ok(if due.len() <= ahead { ahead } else { 0 })
 }
 
 /// Estimates how many events a destination handles per second, from its rate limit and its recent attempts. A request
 /// that takes longer than a second is treated as if it took one second.
-fn in_a_second(spec: &DestinationSpec, recent: AttemptCounters) -> usize {
-    let together = registry::find_adapter(&spec.kind).map_or(1, |adapter| adapter.spec().batch.events_max);
-    let at_once = u64::from(convert::destination::concurrency(spec)) * together as u64;
+fn estimate_events_per_second(spec: &DestinationSpec, recent: AttemptCounters) -> usize {
+    let batch_size = registry::find_adapter(&spec.kind).map_or(1, |adapter| adapter.spec().batch.events_max);
+    let in_flight_max = u64::from(convert::destination::effective_concurrency(spec)) * batch_size as u64;
     let mean = recent.total_duration.0 / (recent.delivered + recent.failed).max(1);
-    let by_speed = at_once * (Span::from_secs(1).0 / mean.max(1)).max(1);
-    let events = match convert::destination::rate_limit(spec) {
+    let by_speed = in_flight_max * (Span::from_secs(1).0 / mean.max(1)).max(1);
+    let events = match convert::destination::effective_rate_limit(spec) {
         0 => by_speed,
         rate => by_speed.min(rate.into()),
     };
     usize::try_from(events).unwrap_or(usize::MAX)
 }
 
-fn bound(limit: usize) -> u32 {
+fn saturating_u32(limit: usize) -> u32 {
     u32::try_from(limit).unwrap_or(u32::MAX)
 }

@@ -9,19 +9,19 @@ use pushrail_model::response::Response;
 use pushrail_raft::replica::Replica;
 use tracing::{debug, info, warn};
 
-use crate::upkeep::settings::read;
+use crate::upkeep::settings::read_state;
 
 /// The maximum number of steps per round, so that other work is not starved.
-const STEPS: usize = 32;
+const STEPS_PER_ROUND: usize = 32;
 /// The maximum number of destinations per round. The others are handled in later rounds.
-const DESTINATIONS: usize = 8;
+const DESTINATIONS_PER_ROUND: usize = 8;
 /// How long to wait for this node to apply a step.
-const APPLIED_WITHIN: Duration = Duration::from_secs(2);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Continues the removals of tenants. An error means that the node cannot read its state.
 pub(crate) async fn advance_tenants(replica: &Replica, term: u64) -> Result<(), String> {
-    for _ in 0..STEPS {
-        let Some(step) = read(replica, |view| query::removals::next_tenant_step(view)).await? else {
+    for _ in 0..STEPS_PER_ROUND {
+        let Some(step) = read_state(replica, |view| query::removals::next_tenant_step(view)).await? else {
             break;
         };
         let proposed = replica.propose_as_leader(term, Command::AdvanceTenantRemoval(step));
@@ -30,21 +30,21 @@ pub(crate) async fn advance_tenants(replica: &Replica, term: u64) -> Result<(), 
             break;
         };
         // Wait until the step is applied, because the next step is derived from the resulting state.
-        replica.await_applied(proposed.index, APPLIED_WITHIN).await.ok();
+        replica.await_applied(proposed.index, APPLY_TIMEOUT).await.ok();
     }
     Ok(())
 }
 
 /// Continues the removals of destinations. An error means that the node cannot read its state.
-pub(crate) async fn advance(replica: &Replica, term: u64) -> Result<(), String> {
-    let steps = read(replica, |view| {
-        query::removals::next_destination_steps(view, DESTINATIONS)
+pub(crate) async fn advance_destinations(replica: &Replica, term: u64) -> Result<(), String> {
+    let steps = read_state(replica, |view| {
+        query::removals::next_destination_steps(view, DESTINATIONS_PER_ROUND)
     })
     .await?;
     let mut taken = 0;
     for step in steps {
         loop {
-            if taken == STEPS {
+            if taken == STEPS_PER_ROUND {
                 return Ok(());
             }
             taken += 1;
@@ -71,7 +71,7 @@ pub(crate) async fn advance(replica: &Replica, term: u64) -> Result<(), String> 
                 "deletion completed"
             );
             // Wait until the step is applied, so that the next round does not find this destination again.
-            replica.await_applied(proposed.index, APPLIED_WITHIN).await.ok();
+            replica.await_applied(proposed.index, APPLY_TIMEOUT).await.ok();
             break;
         }
     }

@@ -6,62 +6,62 @@ use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::ids::EventSeq;
 use pushrail_model::time::Timestamp;
 
-use crate::upkeep::{Interrupted, RetentionRun};
+use crate::upkeep::{RetentionError, RetentionRun};
 
 /// The maximum number of events that one query reads. Checking an event reads one or a few rows.
 const EVENTS_MAX: usize = 4096;
 
 /// A position in the scan of the events that were kept past their expiry, across all tenants.
 #[derive(Clone, Copy, Debug, Default)]
-struct Place {
+struct ScanCursor {
     tenant: usize,
     after: Option<EventSeq>,
 }
 
 /// Checks all events that were kept past their expiry, deletes those that are no longer needed, and returns how many
 /// were deleted.
-pub(super) async fn drop_all(retention: &RetentionRun) -> Result<u64, Interrupted> {
+pub(super) async fn delete_unneeded(retention: &RetentionRun) -> Result<u64, RetentionError> {
     let mut dropped = 0;
-    let mut place = Place::default();
+    let mut cursor = ScanCursor::default();
     loop {
         let found = retention
-            .query(move |keepers, read, now| next_from(read, keepers, place, now))
+            .query(move |tenants, read, now| scan_from(read, tenants, cursor, now))
             .await?;
         let Some((next, command)) = found else {
             return Ok(dropped);
         };
-        place = next;
+        cursor = next;
         if let Some(command) = command {
             let result = retention
-                .propose("events", Command::DropRetained(command))
+                .propose_deletion("events", Command::DropRetained(command))
                 .await?;
             dropped += result.dropped;
         }
     }
 }
 
-/// Continues the scan at `place`. Returns the position at which to continue afterwards and the next command to propose,
+/// Continues the scan at `cursor`. Returns the position at which to continue afterwards and the next command to propose,
 /// or `None` if the scan is complete.
-fn next_from(
+fn scan_from(
     read: &dyn StoreReader,
-    keepers: &[TenantRetention],
-    mut place: Place,
+    tenants: &[TenantRetention],
+    mut cursor: ScanCursor,
     now: Timestamp,
-) -> Result<Option<(Place, Option<DropRetained>)>, StoreError> {
-    while let Some(keeper) = keepers.get(place.tenant) {
-        let looked = retained::scan_retained(read, keeper, place.after, EVENTS_MAX, now)?;
-        place = match looked.next {
-            Some(after) => Place {
+) -> Result<Option<(ScanCursor, Option<DropRetained>)>, StoreError> {
+    while let Some(tenant) = tenants.get(cursor.tenant) {
+        let scanned = retained::scan_retained(read, tenant, cursor.after, EVENTS_MAX, now)?;
+        cursor = match scanned.next {
+            Some(after) => ScanCursor {
                 after: Some(after),
-                ..place
+                ..cursor
             },
-            None => Place {
-                tenant: place.tenant + 1,
+            None => ScanCursor {
+                tenant: cursor.tenant + 1,
                 after: None,
             },
         };
-        if looked.command.is_some() || looked.next.is_some() {
-            return Ok(Some((place, looked.command)));
+        if scanned.command.is_some() || scanned.next.is_some() {
+            return Ok(Some((cursor, scanned.command)));
         }
     }
     Ok(None)

@@ -9,46 +9,46 @@ use pushrail_raft::replica::Replica;
 use pushrail_raft::state::view::StateView;
 
 use crate::keyring::Keyring;
-use crate::telemetry::chain;
-use crate::upkeep::credentials::Credentials;
+use crate::telemetry::error_chain;
+use crate::upkeep::credentials::CredentialRewrapper;
 use crate::upkeep::{event_keys, expunges, removals, signing_keys};
 
 /// How often the leader checks for unfinished changes to settings.
-const INTERVAL: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Completes changes to settings until the future is dropped. Returns only if the node cannot read its state, with the
 /// reason.
 pub(super) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
-    let mut credentials = Credentials::new(Arc::clone(&keyring), replica.subscribe_changes());
+    let mut credentials = CredentialRewrapper::new(Arc::clone(&keyring), replica.subscribe_changes());
     let mut last_key = None;
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
         let Some(leadership) = replica.leadership() else {
             continue;
         };
         let done = async {
-            removals::advance(&replica, leadership.term).await?;
+            removals::advance_destinations(&replica, leadership.term).await?;
             expunges::advance(&replica, leadership.term).await?;
             removals::advance_tenants(&replica, leadership.term).await?;
-            event_keys::advance(&replica, leadership.term, &keyring, &mut last_key).await?;
-            signing_keys::advance(&replica, leadership.term, &keyring).await?;
+            event_keys::reseal_next_page(&replica, leadership.term, &keyring, &mut last_key).await?;
+            signing_keys::reseal_and_prune(&replica, leadership.term, &keyring).await?;
             credentials.advance(&replica, leadership.term).await
         };
-        if let Err(why) = done.await {
-            return why;
+        if let Err(reason) = done.await {
+            return reason;
         }
     }
 }
 
 /// Reads this node's current state on a blocking thread.
-pub(super) async fn read<T: Send + 'static>(
+pub(super) async fn read_state<T: Send + 'static>(
     replica: &Replica,
     query: impl FnOnce(&StateView) -> Result<T, StoreError> + Send + 'static,
 ) -> Result<T, String> {
     let view = replica.view();
     match tokio::task::spawn_blocking(move || query(&view)).await {
         Ok(Ok(value)) => Ok(value),
-        Ok(Err(error)) => Err(chain(&error)),
+        Ok(Err(error)) => Err(error_chain(&error)),
         Err(error) => Err(error.to_string()),
     }
 }

@@ -8,11 +8,11 @@ use pushrail_raft::replica::Replica;
 use tracing::debug;
 
 use crate::keyring::Keyring;
-use crate::upkeep::settings::read;
+use crate::upkeep::settings::read_state;
 
 /// Checks the issuer's keys. An error means that the node cannot read its state.
-pub(super) async fn advance(replica: &Replica, term: u64, keyring: &Keyring) -> Result<(), String> {
-    let issuer = read(replica, |view| query::issuer(view)).await?;
+pub(super) async fn reseal_and_prune(replica: &Replica, term: u64, keyring: &Keyring) -> Result<(), String> {
+    let issuer = read_state(replica, |view| query::issuer(view)).await?;
     // A key that this node cannot decrypt is left unchanged, because the next leader may have its encryption key.
     let rewrap = |key: &SigningKey| {
         let private = keyring.open_signing_key(key).ok()?;

@@ -9,25 +9,25 @@ use pushrail_machine::store::StoreError;
 use pushrail_raft::replica::Replica;
 use tracing::debug;
 
-use crate::telemetry::chain;
+use crate::telemetry::error_chain;
 
 /// The maximum interval between two checks of the schedule.
 const INTERVAL_MAX: Duration = Duration::from_secs(10 * 60);
 /// The minimum interval between two checks of the schedule.
 const INTERVAL_MIN: Duration = Duration::from_secs(1);
 
-/// Starts a state comparison at the interval `every`, until the future is dropped. Returns only if the state cannot be
+/// Starts a state comparison at the interval `period`, until the future is dropped. Returns only if the state cannot be
 /// read, with the reason.
-pub(crate) async fn run(replica: Replica, every: Duration) -> String {
-    if every.is_zero() {
+pub(crate) async fn run(replica: Replica, period: Duration) -> String {
+    if period.is_zero() {
         return std::future::pending().await;
     }
     loop {
-        tokio::time::sleep((every / 10).clamp(INTERVAL_MIN, INTERVAL_MAX)).await;
+        tokio::time::sleep((period / 10).clamp(INTERVAL_MIN, INTERVAL_MAX)).await;
         let Some(leadership) = replica.leadership() else {
             continue;
         };
-        match is_due(&replica, every) {
+        match is_due(&replica, period) {
             Ok(false) => {}
             Ok(true) => {
                 if let Err(error) = replica
@@ -37,12 +37,12 @@ pub(crate) async fn run(replica: Replica, every: Duration) -> String {
                     debug!(%error, "failed to start the periodic comparison of the nodes' data; retrying");
                 }
             }
-            Err(error) => return chain(&error),
+            Err(error) => return error_chain(&error),
         }
     }
 }
 
-fn is_due(replica: &Replica, every: Duration) -> Result<bool, StoreError> {
+fn is_due(replica: &Replica, period: Duration) -> Result<bool, StoreError> {
     let view = replica.view();
     let is_running = replica
         .last_state_comparison()
@@ -53,5 +53,5 @@ fn is_due(replica: &Replica, every: Duration) -> Result<bool, StoreError> {
     let last = query::last_verification(&view)?
         .map(|last| last.at)
         .or(query::cluster(&view)?.map(|row| row.created));
-    Ok(last.is_some_and(|last| replica.lease().state_now().since(last).as_duration() >= every))
+    Ok(last.is_some_and(|last| replica.lease().state_now().since(last).as_duration() >= period))
 }

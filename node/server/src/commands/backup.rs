@@ -12,7 +12,7 @@ use pushrail_cli::format::disk_bytes;
 use pushrail_cli::session::{CommandOutput, ErrorContext as _, Session};
 use pushrail_cli::table::format_pairs;
 use pushrail_core::serve::open_files;
-use pushrail_core::telemetry::chain;
+use pushrail_core::telemetry::error_chain;
 use pushrail_raft::supervisor::propagate_panic;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
@@ -106,7 +106,7 @@ async fn to_bucket(session: &Session, args: &Backup, address: Address, tried: &s
     stored?.show(session, args, Some(&id))?;
     let pruned = prune(&bucket, &id, args.keep.map_or(usize::MAX, usize::from)).await;
     let deleted = pruned.map_err(|error| {
-        let wrong = format!("the new backup is complete, but {}", chain(&error));
+        let wrong = format!("the new backup is complete, but {}", error_chain(&error));
         CliError::new("delete old generations", wrong).with_exit(ExitKind::PartialSuccess)
     })?;
     for id in deleted {
@@ -239,7 +239,7 @@ pub(super) fn failed(tried: String, error: &BackupError) -> CliError {
         BackupError::Denied(why) => CliError::new(tried, why).with_exit(ExitKind::NotAllowed),
         BackupError::Store(why) => CliError::new(tried, why).with_exit(ExitKind::Unavailable),
         BackupError::Io { .. } | BackupError::Damaged(_) | BackupError::State(_) => {
-            CliError::new(tried, chain(error))
+            CliError::new(tried, error_chain(error))
         }
     }
 }

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf, absolute};
 use clap::Args;
 use pushrail_cli::error::{CliError, ExitKind};
 use pushrail_cli::session::write;
-use pushrail_core::certificates::make::{self, Pair};
-use pushrail_core::certificates::trust::{Distrust, verify_issued};
+use pushrail_core::certificates::generate::{self, CertificateKeyPair};
+use pushrail_core::certificates::trust::{TrustError, verify_issued};
 
 use crate::commands::certs::new_files::NewFiles;
 
@@ -73,7 +73,7 @@ impl Files {
         }
     }
 
-    fn create(&self, pair: &Pair, new: &mut NewFiles) -> Result<(), String> {
+    fn create(&self, pair: &CertificateKeyPair, new: &mut NewFiles) -> Result<(), String> {
         let files = [
             (&self.key, 0o600, &pair.key),
             (&self.certificate, 0o644, &pair.certificate),
@@ -143,7 +143,7 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
     let authority = match existing {
         Some(authority) => authority,
         None => {
-            let authority = make::authority().map_err(|error| failed(&error))?;
+            let authority = generate::generate_authority().map_err(|error| failed(&error))?;
             new.directory(&directory).map_err(|error| failed(&error))?;
             authority_files
                 .create(&authority, &mut new)
@@ -171,14 +171,14 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
 }
 
 /// Reads the CA's certificate and key. Returns `None` if the directory contains neither a CA nor any node certificates.
-fn read_authority(directory: &Path, files: &Files) -> Result<Option<Pair>, String> {
+fn read_authority(directory: &Path, files: &Files) -> Result<Option<CertificateKeyPair>, String> {
     let read = |path: &Path| match fs::read_to_string(path) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(format!("read {}: {error}", path.display())),
     };
     match (read(&files.certificate)?, read(&files.key)?) {
-        (Some(certificate), Some(key)) => Ok(Some(Pair { certificate, key })),
+        (Some(certificate), Some(key)) => Ok(Some(CertificateKeyPair { certificate, key })),
         (Some(_), None) => Err(format!("{} is missing", files.key.display())),
         (None, Some(_)) => Err(format!("{} is missing", files.certificate.display())),
         (None, None) => {
@@ -195,14 +195,15 @@ fn read_authority(directory: &Path, files: &Files) -> Result<Option<Pair>, Strin
 }
 
 /// Issues a node's certificate, and verifies it against the CA in the same way that the other nodes will verify it.
-fn issue(authority: &Pair, files: &Files, node: &Node) -> Result<Pair, String> {
+fn issue(authority: &CertificateKeyPair, files: &Files, node: &Node) -> Result<CertificateKeyPair, String> {
     let (certificate, key) = (files.certificate.display(), files.key.display());
     let cannot_sign =
         |why: &dyn std::fmt::Display| format!("{certificate} and {key} cannot sign certificates: {why}");
-    let pair = make::node(authority, node.number, &node.hosts).map_err(|error| cannot_sign(&error))?;
+    let pair = generate::issue_node_certificate(authority, node.number, &node.hosts)
+        .map_err(|error| cannot_sign(&error))?;
     match verify_issued(&pair.certificate, &authority.certificate) {
         Ok(()) => Ok(pair),
-        Err(Distrust::Unsigned) => Err(format!("{key} is not the key of {certificate}")),
+        Err(TrustError::Unsigned) => Err(format!("{key} is not the key of {certificate}")),
         Err(why) => Err(cannot_sign(&why)),
     }
 }
@@ -229,7 +230,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
     use super::*;
-    use pushrail_core::certificates::Certificates;
+    use pushrail_core::certificates::NodeCertificates;
     use pushrail_core::config::tls::TlsConfig;
 
     fn certs(out: &Path, nodes: &[&str]) -> Result<(), CliError> {
@@ -280,6 +281,6 @@ mod tests {
             peer_ca_file: authority,
             accept_plain: false,
         };
-        assert!(Certificates::load(&tls).is_ok());
+        assert!(NodeCertificates::load(&tls).is_ok());
     }
 }

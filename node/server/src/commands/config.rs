@@ -8,14 +8,14 @@ use clap::{Args, Subcommand, ValueEnum};
 use pushrail_cli::error::CliError;
 use pushrail_cli::session::write;
 use pushrail_cli::table::format_table;
-use pushrail_core::certificates::{Certificates, Expiring};
+use pushrail_core::certificates::{ExpiryWarning, NodeCertificates};
 use pushrail_core::config::Config;
-use pushrail_core::config::keys::Effective;
-use pushrail_core::config::load::{self, Flags};
+use pushrail_core::config::keys::EffectiveValue;
+use pushrail_core::config::load::{self, NodeFlags};
 use pushrail_core::config::mask::MASK;
 use pushrail_core::keyring::Keyring;
 use pushrail_core::sign_on;
-use pushrail_core::telemetry::chain;
+use pushrail_core::telemetry::error_chain;
 use pushrail_core::traces;
 use pushrail_raft::time::clock::{Clock as _, SystemClock};
 use rustix::fs::{Access, access};
@@ -39,12 +39,12 @@ Examples:
   pushrail config check --config /etc/pushrail/node.toml")]
     Check {
         #[command(flatten)]
-        flags: Flags,
+        flags: NodeFlags,
     },
     /// Print the effective value and the source of every key; secrets are masked
     Print {
         #[command(flatten)]
-        flags: Flags,
+        flags: NodeFlags,
         /// Output format
         #[arg(short, long, value_enum, default_value_t)]
         output: Format,
@@ -76,9 +76,17 @@ pub(super) fn run(verb: Verb) -> Result<(), CliError> {
             }
             let keys = Keyring::load(&config.credentials)
                 .map(drop)
-                .map_err(|error| chain(&error));
-            let egress = config.egress.open().map(drop).map_err(|error| chain(&error));
-            let roots = config.egress.roots().map(drop).map_err(|error| chain(&error));
+                .map_err(|error| error_chain(&error));
+            let egress = config
+                .egress
+                .load_proxy()
+                .map(drop)
+                .map_err(|error| error_chain(&error));
+            let roots = config
+                .egress
+                .load_root_certificates()
+                .map(drop)
+                .map_err(|error| error_chain(&error));
             let certificates = certificates(&config);
             let sign_on = config.sign_on.as_ref().map_or(Ok(()), sign_on::check);
             let directory = directory(&config.data_dir);
@@ -87,8 +95,8 @@ pub(super) fn run(verb: Verb) -> Result<(), CliError> {
                 keys,
                 egress,
                 roots,
-                traces::check().map_err(|error| chain(&error)),
-                sign_on.map_err(|error| chain(&error)),
+                traces::check_environment().map_err(|error| error_chain(&error)),
+                sign_on.map_err(|error| error_chain(&error)),
                 certificates,
             ]
             .into_iter()
@@ -123,12 +131,12 @@ pub(super) fn run(verb: Verb) -> Result<(), CliError> {
 
 /// Checks that the certificates are usable and have not expired, and prints a warning for each one that is about to.
 fn certificates(config: &Config) -> Result<(), String> {
-    let certificates = Certificates::load(&config.tls).map_err(|error| chain(&error))?;
+    let certificates = NodeCertificates::load(&config.tls).map_err(|error| error_chain(&error))?;
     let mut expired = Vec::new();
-    for expiring in certificates.expiring(SystemClock.wall()) {
+    for expiring in certificates.expiry_warnings(SystemClock.wall()) {
         match expiring {
-            Expiring::Soon(message) => drop(writeln!(io::stderr().lock(), "warning: {message}")),
-            Expiring::Expired(message) => expired.push(message),
+            ExpiryWarning::Soon(message) => drop(writeln!(io::stderr().lock(), "warning: {message}")),
+            ExpiryWarning::Expired(message) => expired.push(message),
         }
     }
     match expired.is_empty() {
@@ -163,19 +171,19 @@ fn directory(data_dir: &Path) -> Result<Option<String>, String> {
     }))
 }
 
-fn load_with_sources(flags: &Flags) -> Result<(Config, Vec<Effective>), CliError> {
+fn load_with_sources(flags: &NodeFlags) -> Result<(Config, Vec<EffectiveValue>), CliError> {
     load::load_with_sources(flags, std::env::vars_os())
         .map_err(|error| CliError::multiline_usage("read the configuration", &error.to_string()))
 }
 
-fn as_table(values: &[Effective]) -> String {
+fn as_table(values: &[EffectiveValue]) -> String {
     let rows = values
         .iter()
         .map(|one| vec![one.key.to_owned(), one.value.clone(), one.source.to_string()]);
     format_table(&["key", "value", "from"], rows)
 }
 
-fn as_json(values: &[Effective]) -> String {
+fn as_json(values: &[EffectiveValue]) -> String {
     let all: Vec<Value> = values
         .iter()
         .map(|one| json!({ "key": one.key, "value": one.value, "from": one.source.to_string() }))
@@ -185,7 +193,7 @@ fn as_json(values: &[Effective]) -> String {
 
 /// Formats the configuration as TOML. Keys without a section come first, followed by the sections in the order in which
 /// they first appear.
-fn as_toml(values: &[Effective]) -> String {
+fn as_toml(values: &[EffectiveValue]) -> String {
     let mut sections: Vec<(&str, String)> = vec![("", String::new())];
     for one in values {
         let (section, name) = one.key.rsplit_once('.').unwrap_or(("", one.key));
@@ -218,13 +226,13 @@ mod tests {
 
     use super::*;
 
-    fn flags(config: Option<PathBuf>) -> Flags {
-        Flags {
+    fn flags(config: Option<PathBuf>) -> NodeFlags {
+        NodeFlags {
             config,
             node_id: Some("7".to_owned()),
             data_dir: Some("/data \"of\" seven".to_owned()),
             set: vec!["delivery.allowed_networks=10.0.0.0/8,fd00::/8".to_owned()],
-            ..Flags::default()
+            ..NodeFlags::default()
         }
     }
 
@@ -237,9 +245,9 @@ mod tests {
 
         std::fs::write(&path, as_toml(&values)).unwrap();
 
-        let only_file = Flags {
+        let only_file = NodeFlags {
             config: Some(path),
-            ..Flags::default()
+            ..NodeFlags::default()
         };
         assert_eq!(
             load::load(&only_file, std::iter::empty::<(String, String)>()).unwrap(),

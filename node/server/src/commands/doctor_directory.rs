@@ -7,7 +7,7 @@ use std::path::Path;
 use pushrail_cli::doctor::report::DoctorReport;
 use pushrail_cli::format::disk_bytes;
 use pushrail_core::serve::open_files;
-use pushrail_core::telemetry::chain;
+use pushrail_core::telemetry::error_chain;
 use pushrail_machine::query;
 use pushrail_raft::directory::inspect::StoppedNode;
 use pushrail_raft::disk;
@@ -38,7 +38,7 @@ pub(super) fn examine(dir: &Path) -> DoctorReport {
         } else {
             "take a new backup with `pushrail cluster backup`, or use another backup"
         };
-        report.add_error(chain(&error), remedy);
+        report.add_error(error_chain(&error), remedy);
     }
     report
 }
@@ -124,5 +124,8 @@ fn unusable(report: &mut DoctorReport, error: &StartError) {
         | StartError::Setting(_)
         | StartError::Core(_) => "run this command as the user that runs the node, and check the disk",
     };
-    report.add_error(chain(error).replace(&format!("; {RECOVERY_ADVICE}"), ""), remedy);
+    report.add_error(
+        error_chain(error).replace(&format!("; {RECOVERY_ADVICE}"), ""),
+        remedy,
+    );
 }

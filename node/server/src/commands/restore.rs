@@ -11,11 +11,11 @@ use pushrail_cli::error::{CliError, ExitKind};
 use pushrail_cli::format::disk_bytes;
 use pushrail_cli::session::{CommandOutput, Session};
 use pushrail_cli::table::{format_pairs, format_table};
-use pushrail_core::config::{CredentialsConfig, Hidden};
+use pushrail_core::config::{CredentialsConfig, SecretString};
 use pushrail_core::grpc::parse_member;
 use pushrail_core::keyring::Keyring;
 use pushrail_core::serve::open_files;
-use pushrail_core::telemetry::chain;
+use pushrail_core::telemetry::error_chain;
 use pushrail_machine::query::{self, ClusterRow};
 use pushrail_model::format::NEWEST;
 use pushrail_model::time::Timestamp;
@@ -80,9 +80,9 @@ pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliE
         .map_err(|status| CliError::from_status(args.tried(), &status))?;
     let keys = CredentialsConfig {
         keys_file: args.keys_file.clone(),
-        keys: Hidden::new(std::env::var("PUSHRAIL_CREDENTIALS__KEYS").unwrap_or_default()),
+        keys: SecretString::new(std::env::var("PUSHRAIL_CREDENTIALS__KEYS").unwrap_or_default()),
     };
-    let keyring = Keyring::load(&keys).map_err(|error| CliError::usage(args.tried(), chain(&error)))?;
+    let keyring = Keyring::load(&keys).map_err(|error| CliError::usage(args.tried(), error_chain(&error)))?;
     if bucket.is_none() && !args.from.is_dir() {
         return Err(CliError::usage(args.tried(), "--from is not a directory"));
     }
@@ -285,7 +285,7 @@ impl RestoreArgs {
     }
 
     fn missing_keys(&self, keyring: &Keyring, state: &Summary) -> Result<Vec<String>, CliError> {
-        let missing = keyring.missing(&state.credential_keys);
+        let missing = keyring.missing_keys(&state.credential_keys);
         if missing.is_empty() || self.without_keys {
             return Ok(missing);
         }
@@ -300,7 +300,7 @@ impl RestoreArgs {
     fn failed(&self, error: StartError) -> CliError {
         // Replace the error's usual advice, which is to recover from the other nodes. That advice does not apply,
         // because a restore is needed only if the other nodes are lost.
-        let wrong = chain(&error).replace(
+        let wrong = error_chain(&error).replace(
             RECOVERY_ADVICE,
             "restore from another node or a backup, or use --without-log if only the log is damaged",
         );

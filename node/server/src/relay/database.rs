@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pushrail_adapters::net::trust;
-use pushrail_core::telemetry::chain;
+use pushrail_core::telemetry::error_chain;
 use tokio::sync::Notify;
 use tokio_postgres::config::{SslMode, TargetSessionAttrs};
 use tokio_postgres::{AsyncMessage, Client, Config};
@@ -72,7 +72,7 @@ impl Parts {
             }
         }
         let rest = format!("{base}?{}", others.join("&"));
-        let config = rest.parse::<Config>().map_err(|error| chain(&error))?;
+        let config = rest.parse::<Config>().map_err(|error| error_chain(&error))?;
         if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
             return Err("the host is missing".to_owned());
         }

@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use pushrail_api::Client;
-use pushrail_core::telemetry::chain;
+use pushrail_core::telemetry::error_chain;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
@@ -39,7 +39,7 @@ impl Relay<'_> {
     pub(super) async fn run(&self) {
         while !self.stop.is_cancelled() {
             if let Err(error) = Box::pin(self.run_connection()).await {
-                warn!(error = %chain(&error), "cannot use the outbox table");
+                warn!(error = %error_chain(&error), "cannot use the outbox table");
                 self.probes.update(|state| {
                     state.active = false;
                     state.problem = Some("cannot use the outbox table");

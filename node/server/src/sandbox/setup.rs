@@ -15,7 +15,7 @@ use serde_json::json;
 use tonic::Code;
 
 use crate::sandbox::directory::{NODES, NodePorts};
-use crate::sandbox::{SandboxError, say};
+use crate::sandbox::{SandboxError, print_plain};
 
 /// The ID of the sandbox's tenant.
 pub(super) const TENANT: &str = "demo";
@@ -114,7 +114,7 @@ where
     }
     let anew = ask(random_id("sandbox")).await.map(drop);
     if anew.is_ok() {
-        say(&format!("{what} had been deleted and was created again\n"));
+        print_plain(&format!("{what} had been deleted and was created again\n"));
     }
     there(anew)
 }

@@ -7,22 +7,22 @@ use std::time::Duration;
 
 use super::*;
 
-mod typed;
+mod input_quirks;
 
-fn file(text: &str) -> (tempfile::TempDir, PathBuf) {
+fn write_config_file(text: &str) -> (tempfile::TempDir, PathBuf) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("node.toml");
     std::fs::write(&path, text).unwrap();
     (dir, path)
 }
 
-fn flags(config: Option<PathBuf>, set: &[&str]) -> Flags {
-    Flags {
+fn flags(config: Option<PathBuf>, set: &[&str]) -> NodeFlags {
+    NodeFlags {
         config,
         node_id: Some("1".to_owned()),
         data_dir: Some("/tmp/one".to_owned()),
         set: set.iter().map(|text| (*text).to_owned()).collect(),
-        ..Flags::default()
+        ..NodeFlags::default()
     }
 }
 
@@ -34,31 +34,31 @@ fn env(pairs: &[(&str, &str)]) -> impl Iterator<Item = (String, String)> {
     pairs.into_iter()
 }
 
-fn refusal(result: Result<Config, ConfigError>) -> String {
+fn error_message(result: Result<Config, ConfigError>) -> String {
     result.unwrap_err().to_string()
 }
 
 #[test]
-fn what_is_not_text_is_refused_of_ours_and_passed_over_of_others() {
-    let not_text = || OsString::from_vec(vec![0xff]);
+fn rejects_non_utf8_only_in_own_variables() {
+    let non_utf8 = || OsString::from_vec(vec![0xff]);
     let others = [
-        (not_text(), not_text()),
-        (OsString::from("LS_COLORS"), not_text()),
+        (non_utf8(), non_utf8()),
+        (OsString::from("LS_COLORS"), non_utf8()),
     ];
-    let ours = [(OsString::from("PUSHRAIL_DATA_DIR"), not_text())];
+    let ours = [(OsString::from("PUSHRAIL_DATA_DIR"), non_utf8())];
 
     let passed = load(&flags(None, &[]), others.into_iter());
-    let refused = refusal(load(&flags(None, &[]), ours.into_iter()));
+    let rejected = error_message(load(&flags(None, &[]), ours.into_iter()));
 
     assert!(passed.is_ok(), "{passed:?}");
     assert!(
-        refused.contains("PUSHRAIL_DATA_DIR is not valid UTF-8"),
-        "{refused}"
+        rejected.contains("PUSHRAIL_DATA_DIR is not valid UTF-8"),
+        "{rejected}"
     );
 }
 
 #[test]
-fn what_kubernetes_says_of_a_service_that_bears_our_name_is_passed_over() {
+fn ignores_kubernetes_service_variables() {
     let links = env(&[
         ("PUSHRAIL_SERVICE_HOST", "10.0.0.7"),
         ("PUSHRAIL_SERVICE_PORT", "7400"),
@@ -72,15 +72,15 @@ fn what_kubernetes_says_of_a_service_that_bears_our_name_is_passed_over() {
     ]);
 
     let passed = load(&flags(None, &[]), links);
-    let meant = refusal(load(&flags(None, &[]), env(&[("PUSHRAIL_PORT", "7400")])));
+    let error = error_message(load(&flags(None, &[]), env(&[("PUSHRAIL_PORT", "7400")])));
 
     assert!(passed.is_ok(), "{passed:?}");
-    assert!(meant.contains("unknown key port"), "{meant}");
+    assert!(error.contains("unknown key port"), "{error}");
 }
 
 #[test]
-fn flags_win_over_environment_over_file_over_defaults() {
-    let (_dir, path) = file(
+fn precedence_is_flags_env_file_defaults() {
+    let (_dir, path) = write_config_file(
         "[delivery]\nconcurrency = 10\nunrecorded_max = 20\nconnect_timeout = \"1s\"\nallowed_networks = [\"10.0.0.0/8\", \"fd00::/8\"]\nrefused_networks = [\"2001:db8::/32\"]\n",
     );
     let environment = env(&[
@@ -101,14 +101,14 @@ fn flags_win_over_environment_over_file_over_defaults() {
     assert_eq!(config.delivery.connect_timeout, Duration::from_secs(1));
     assert_eq!(config.delivery.attempt_timeout, Duration::from_secs(20));
     assert_eq!(config.delivery.allowed_networks.len(), 2);
-    assert_eq!(config.delivery.refused_networks.len(), 2);
+    assert_eq!(config.delivery.blocked_networks.len(), 2);
 }
 
 #[test]
-fn an_unknown_key_is_refused_with_its_source_and_what_there_is() {
-    let (_dir, path) = file("[delivery]\nconcurency = 10\n");
+fn unknown_key_error_names_source() {
+    let (_dir, path) = write_config_file("[delivery]\nconcurency = 10\n");
 
-    let text = refusal(load(
+    let text = error_message(load(
         &flags(Some(path.clone()), &["delivery=5"]),
         env(&[("PUSHRAIL_LISEN", "x")]),
     ));
@@ -122,7 +122,7 @@ fn an_unknown_key_is_refused_with_its_source_and_what_there_is() {
 }
 
 #[test]
-fn a_bad_value_is_refused_with_what_is_allowed() {
+fn invalid_value_error_lists_allowed_values() {
     let cases = [
         ("delivery.attempt_timeout=20", "a duration from 10ms to 5m"),
         ("publish.payload_bytes_max=2MiB", "from 1B to 1MiB"),
@@ -150,7 +150,7 @@ fn a_bad_value_is_refused_with_what_is_allowed() {
     for (set, allowed) in cases {
         let (key, value) = set.split_once('=').unwrap();
 
-        let text = refusal(load(&flags(None, &[set]), env(&[])));
+        let text = error_message(load(&flags(None, &[set]), env(&[])));
 
         assert!(text.contains(&format!("{key} = `{value}` (--set)")), "{text}");
         assert!(text.contains(allowed), "{set}: {text}");
@@ -159,10 +159,10 @@ fn a_bad_value_is_refused_with_what_is_allowed() {
 }
 
 #[test]
-fn a_password_in_a_url_is_refused_and_not_repeated() {
+fn rejects_and_masks_password_in_url() {
     let set = ["egress.proxy=http://node:hunter2@proxy.internal:3128"];
 
-    let text = refusal(load(&flags(None, &set), env(&[])));
+    let text = error_message(load(&flags(None, &set), env(&[])));
 
     assert!(
         text.contains("egress.proxy = `http://…@proxy.internal:3128`"),
@@ -171,14 +171,14 @@ fn a_password_in_a_url_is_refused_and_not_repeated() {
 }
 
 #[test]
-fn everything_that_is_wrong_is_said_at_once() {
-    let (_dir, path) = file("colour = = 1\n[log]\nformat = \"xml\"\n");
-    let flags = Flags {
+fn reports_all_errors_at_once() {
+    let (_dir, path) = write_config_file("colour = = 1\n[log]\nformat = \"xml\"\n");
+    let flags = NodeFlags {
         node_id: None,
         ..flags(Some(path.clone()), &["nothing", "raft.heartbeat=1"])
     };
 
-    let text = refusal(load(&flags, env(&[("PUSHRAIL_LISTEN", "here")])));
+    let text = error_message(load(&flags, env(&[("PUSHRAIL_LISTEN", "here")])));
 
     for part in [
         format!("{}:1: invalid TOML", path.display()),
@@ -193,7 +193,7 @@ fn everything_that_is_wrong_is_said_at_once() {
 }
 
 #[test]
-fn what_may_be_a_secret_is_not_repeated() {
+fn errors_mask_possible_secrets() {
     let set = [
         "hidden-1",
         "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw==",
@@ -201,7 +201,7 @@ fn what_may_be_a_secret_is_not_repeated() {
         "egress.proxy_credentials_file=node:hidden4",
         "credentials.keys=k1:hidden5",
     ];
-    let text = refusal(load(
+    let text = error_message(load(
         &flags(None, &set),
         env(&[("PUSHRAIL_PROXY_USER", "hidden6")]),
     ));
@@ -220,91 +220,94 @@ fn what_may_be_a_secret_is_not_repeated() {
 }
 
 #[test]
-fn every_key_is_explained_by_whoever_gave_it() {
-    let (_dir, path) = file("# mine\n[delivery]\nconcurrency = 10\n");
+fn reports_source_of_every_key() {
+    let (_dir, path) = write_config_file("# mine\n[delivery]\nconcurrency = 10\n");
     let environment = env(&[("PUSHRAIL_LOG__LEVEL", "debug")]);
 
     let (_, values) =
         load_with_sources(&flags(Some(path.clone()), &["raft.heartbeat=50ms"]), environment).unwrap();
 
-    let of = |key: &str| {
+    let lookup = |key: &str| {
         let found = values.iter().find(|value| value.key == key).unwrap();
         (found.value.clone(), found.source.to_string())
     };
     let pair = |value: &str, source: &str| (value.to_owned(), source.to_owned());
     assert_eq!(
-        of("delivery.concurrency"),
+        lookup("delivery.concurrency"),
         pair("10", &format!("{}:3", path.display()))
     );
-    assert_eq!(of("log.level"), pair("debug", "PUSHRAIL_LOG__LEVEL"));
-    assert_eq!(of("raft.heartbeat"), pair("50ms", "--set"));
-    assert_eq!(of("node_id"), pair("1", "--node-id"));
-    assert_eq!(of("log.format"), pair("auto", "the default"));
+    assert_eq!(lookup("log.level"), pair("debug", "PUSHRAIL_LOG__LEVEL"));
+    assert_eq!(lookup("raft.heartbeat"), pair("50ms", "--set"));
+    assert_eq!(lookup("node_id"), pair("1", "--node-id"));
+    assert_eq!(lookup("log.format"), pair("auto", "the default"));
 }
 
 #[test]
-fn a_node_listens_beyond_loopback_only_when_told_that_this_is_insecure() {
+fn public_address_requires_insecure_listen() {
     let open = ["http_listen=0.0.0.0:7402"];
 
-    let refused = refusal(load(&flags(None, &open), env(&[])));
+    let rejected = error_message(load(&flags(None, &open), env(&[])));
     let allowed = load(
-        &Flags {
+        &NodeFlags {
             insecure_listen: true,
             ..flags(None, &open)
         },
         env(&[]),
     );
 
-    assert!(refused.contains("http_listen = `0.0.0.0:7402`"), "{refused}");
-    assert!(refused.contains("insecure_listen = true"), "{refused}");
+    assert!(rejected.contains("http_listen = `0.0.0.0:7402`"), "{rejected}");
+    assert!(rejected.contains("insecure_listen = true"), "{rejected}");
     assert!(allowed.is_ok());
 }
 
 #[test]
-fn node_id_and_data_dir_have_to_be_given() {
-    let text = refusal(load(&Flags::default(), env(&[])));
+fn requires_node_id_and_data_dir() {
+    let text = error_message(load(&NodeFlags::default(), env(&[])));
 
     assert!(text.contains("node_id is required"), "{text}");
     assert!(text.contains("--data-dir, PUSHRAIL_DATA_DIR"), "{text}");
 }
 
 #[test]
-fn a_file_that_is_missing_or_not_toml_is_refused_by_name() {
-    let (dir, path) = file("node_id = = 1");
+fn missing_or_invalid_file_error_names_path() {
+    let (dir, path) = write_config_file("node_id = = 1");
     let missing = dir.path().join("none.toml");
 
-    let syntax = refusal(load(&flags(Some(path.clone()), &[]), env(&[])));
-    let absent = refusal(load(&flags(Some(missing.clone()), &[]), env(&[])));
+    let syntax = error_message(load(&flags(Some(path.clone()), &[]), env(&[])));
+    let absent = error_message(load(&flags(Some(missing.clone()), &[]), env(&[])));
 
     assert!(syntax.contains(&path.display().to_string()));
     assert!(absent.contains(&missing.display().to_string()));
 }
 
 #[test]
-fn the_example_file_shows_every_key_with_its_default() {
+fn example_file_lists_all_defaults() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/config/node.toml");
     let text = std::fs::read_to_string(path).unwrap();
-    let (shown, faults) = file::read(&text);
+    let (documented, faults) = file::parse(&text);
     assert_eq!(faults, []);
-    let shown: Vec<(String, String)> = shown.into_iter().map(|one| (one.key, one.value)).collect();
-    let mut keys = Keys::default();
-    keys.give("node_id", "1", Source::Program);
-    keys.give("data_dir", "x", Source::Program);
+    let documented: Vec<(String, String)> = documented
+        .into_iter()
+        .map(|entry| (entry.key, entry.value))
+        .collect();
+    let mut keys = ConfigKeys::default();
+    keys.set("node_id", "1", ValueSource::Program);
+    keys.set("data_dir", "x", ValueSource::Program);
 
     Config::read(&mut keys).unwrap();
 
     let known: Vec<(String, String)> = keys
-        .known()
+        .known_keys()
         .iter()
         .map(|known| {
             let value = |default: &str| (known.key.to_owned(), default.to_owned());
-            let example = shown.iter().find(|(key, _)| key == known.key).cloned();
+            let example = documented.iter().find(|(key, _)| key == known.key).cloned();
             known.default.map_or_else(|| example.unwrap_or_default(), value)
         })
         .collect();
-    let mut shown = shown;
+    let mut documented = documented;
     let mut expected = known;
-    shown.sort();
+    documented.sort();
     expected.sort();
-    assert_eq!(shown, expected);
+    assert_eq!(documented, expected);
 }

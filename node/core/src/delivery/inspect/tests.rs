@@ -24,14 +24,14 @@ use pushrail_model::verdict::Verdict;
 
 use super::*;
 
-const ME: NodeId = NodeId(1);
-const OTHER: NodeId = NodeId(2);
+const THIS_NODE: NodeId = NodeId(1);
+const OTHER_NODE: NodeId = NodeId(2);
 
-struct World {
+struct TestMachine {
     store: MemoryStore,
     index: u64,
     queue: QueueKey,
-    row: Row,
+    row: ScheduleRow,
 }
 
 fn tenant() -> TenantId {
@@ -42,12 +42,12 @@ fn destination() -> DestinationId {
     "hooks".parse().unwrap()
 }
 
-impl World {
+impl TestMachine {
     /// Creates one due delivery in a shard of this node.
-    fn with_one_due() -> Self {
+    fn with_due_delivery() -> Self {
         let partition = Partition::for_tenant(&tenant());
         let shard = ShardId::for_destination(partition, &destination());
-        let mut world = Self {
+        let mut machine = Self {
             store: MemoryStore::default(),
             index: 0,
             queue: QueueKey {
@@ -57,7 +57,7 @@ impl World {
             },
             row: (Timestamp::ZERO, EventSeq::ZERO),
         };
-        world.apply(Command::PutTenant(PutTenant {
+        machine.apply(Command::PutTenant(PutTenant {
             id: tenant(),
             description: String::new(),
             request_id: "t".to_owned(),
@@ -67,7 +67,7 @@ impl World {
             recipients: Vec::new(),
             profile: Default::default(),
         }));
-        world.apply(Command::PutDestination(PutDestination {
+        machine.apply(Command::PutDestination(PutDestination {
             tenant: tenant(),
             id: destination(),
             spec: DestinationSpec {
@@ -82,15 +82,15 @@ impl World {
             request_id: "d".to_owned(),
             actor: None,
         }));
-        let found = query::config::tenant(&world.store, &tenant()).unwrap().unwrap();
-        let number = query::config::destination(&world.store, &found, &destination())
+        let found = query::config::tenant(&machine.store, &tenant()).unwrap().unwrap();
+        let number = query::config::destination(&machine.store, &found, &destination())
             .unwrap()
             .unwrap()
             .number;
-        world.queue.tenant = found.number;
-        world.queue.destination = number;
-        world.give(0, ME);
-        world.apply(Command::AcceptEvents(AcceptEvents {
+        machine.queue.tenant = found.number;
+        machine.queue.destination = number;
+        machine.assign_shard(0, THIS_NODE);
+        machine.apply(Command::AcceptEvents(AcceptEvents {
             partition,
             events: vec![NewEvent {
                 tenant: found.number,
@@ -101,27 +101,27 @@ impl World {
                 routing_revision: found.routing_revision,
                 decisions: Vec::new(),
                 destinations: vec![number],
-                received_by: ME,
+                received_by: THIS_NODE,
                 details: Default::default(),
                 filter_errors: Vec::new(),
                 working_key: None,
             }],
         }));
         let rows = query::due::list_after(
-            &world.store,
-            world.queue,
+            &machine.store,
+            machine.queue,
             (Timestamp::ZERO, EventSeq::ZERO),
             Timestamp::MAX,
             2,
         );
-        world.row = rows.unwrap()[0];
-        world
+        machine.row = rows.unwrap()[0];
+        machine
     }
 
     fn apply(&mut self, command: Command) {
         self.index += 1;
         let batch = Batch {
-            node: ME,
+            node: THIS_NODE,
             boot: BootId(1),
             number: BatchNumber(self.index),
             lowest_open: BatchNumber(self.index),
@@ -139,32 +139,32 @@ impl World {
         self.store.commit(&changes);
     }
 
-    fn assign(&mut self, from_epoch: u64, to: NodeId, how: MoveKind) {
+    fn move_shard(&mut self, from_epoch: u64, to: NodeId, kind: MoveKind) {
         self.apply(Command::AssignShards(AssignShards {
             moves: vec![ShardMove {
                 shard: self.queue.shard,
                 from_epoch: Epoch(from_epoch),
                 to,
-                kind: how,
+                kind,
             }],
         }));
     }
 
-    fn give(&mut self, from_epoch: u64, to: NodeId) {
-        self.assign(from_epoch, to, MoveKind::Give);
+    fn assign_shard(&mut self, from_epoch: u64, to: NodeId) {
+        self.move_shard(from_epoch, to, MoveKind::Give);
     }
 
-    fn set(&mut self, wanted: DesiredState) {
+    fn set_destination_state(&mut self, desired: DesiredState) {
         self.apply(Command::SetDestinationState(SetDestinationState {
             tenant: tenant(),
             destination: destination(),
-            desired: wanted,
+            desired,
             request_id: format!("s{}", self.index),
             actor: None,
         }));
     }
 
-    fn record(&mut self, outcome: Outcome, verdict: Verdict) {
+    fn record_attempt(&mut self, outcome: Outcome, verdict: Verdict) {
         self.apply(Command::RecordAttempts(RecordAttempts {
             partition: self.queue.shard.partition(),
             attempts: vec![Attempt {
@@ -184,7 +184,7 @@ impl World {
                 run: Run(1),
                 number: AttemptNumber(1),
                 epoch: Epoch(1),
-                node: ME,
+                node: THIS_NODE,
                 start: self.row.0,
                 duration: Span::ZERO,
                 outcome,
@@ -194,63 +194,63 @@ impl World {
         }));
     }
 
-    fn inspect(&self) -> Inspection {
+    fn inspect(&self) -> DueRowStatus {
         self.inspect_at(self.row.0)
     }
 
-    fn inspect_at(&self, now: Timestamp) -> Inspection {
-        inspect(&self.store, ME, self.queue, self.row, now).unwrap()
+    fn inspect_at(&self, now: Timestamp) -> DueRowStatus {
+        inspect_due_row(&self.store, THIS_NODE, self.queue, self.row, now).unwrap()
     }
 }
 
-fn epoch(inspection: &Inspection) -> Option<Epoch> {
+fn due_epoch(inspection: &DueRowStatus) -> Option<Epoch> {
     match inspection {
-        Inspection::Due(due, epoch) => {
+        DueRowStatus::Due(due, epoch) => {
             assert_eq!(due.delivery.attempts_made, 0);
             Some(*epoch)
         }
-        Inspection::Gone | Inspection::Held | Inspection::NotOurs => None,
+        DueRowStatus::Gone | DueRowStatus::Held | DueRowStatus::NotOwned => None,
     }
 }
 
 #[test]
-fn what_is_due_and_ours_is_found_under_the_present_epoch() {
-    let mut world = World::with_one_due();
-    assert_eq!(epoch(&world.inspect()), Some(Epoch(1)));
+fn owned_due_row_has_current_epoch() {
+    let mut machine = TestMachine::with_due_delivery();
+    assert_eq!(due_epoch(&machine.inspect()), Some(Epoch(1)));
 
-    world.give(1, OTHER);
-    world.give(2, ME);
+    machine.assign_shard(1, OTHER_NODE);
+    machine.assign_shard(2, THIS_NODE);
 
-    assert_eq!(epoch(&world.inspect()), Some(Epoch(3)));
+    assert_eq!(due_epoch(&machine.inspect()), Some(Epoch(3)));
 }
 
 #[test]
-fn a_shard_of_another_is_not_ours_and_one_that_is_asked_for_is_until_it_is_released() {
-    let mut asked = World::with_one_due();
-    asked.assign(1, OTHER, MoveKind::Ask);
-    let mut given = World::with_one_due();
-    given.give(1, OTHER);
+fn shard_stays_owned_until_released() {
+    let mut requested = TestMachine::with_due_delivery();
+    requested.move_shard(1, OTHER_NODE, MoveKind::Ask);
+    let mut reassigned = TestMachine::with_due_delivery();
+    reassigned.assign_shard(1, OTHER_NODE);
 
-    assert_eq!(epoch(&asked.inspect()), Some(Epoch(1)));
-    assert_eq!(given.inspect(), Inspection::NotOurs);
+    assert_eq!(due_epoch(&requested.inspect()), Some(Epoch(1)));
+    assert_eq!(reassigned.inspect(), DueRowStatus::NotOwned);
 }
 
 #[test]
-fn a_paused_destination_is_held_until_it_is_resumed() {
-    let mut world = World::with_one_due();
+fn paused_destination_is_held_until_resumed() {
+    let mut machine = TestMachine::with_due_delivery();
 
-    world.set(DesiredState::Paused);
-    assert_eq!(world.inspect(), Inspection::Held);
+    machine.set_destination_state(DesiredState::Paused);
+    assert_eq!(machine.inspect(), DueRowStatus::Held);
 
-    world.set(DesiredState::Active);
-    assert!(epoch(&world.inspect()).is_some());
+    machine.set_destination_state(DesiredState::Active);
+    assert!(due_epoch(&machine.inspect()).is_some());
 }
 
 #[test]
-fn what_was_settled_or_waits_for_its_retry_is_gone() {
-    let mut settled = World::with_one_due();
-    settled.record(Outcome::Delivered, Verdict::Settle);
-    let mut retried = World::with_one_due();
+fn settled_or_rescheduled_row_is_gone() {
+    let mut settled = TestMachine::with_due_delivery();
+    settled.record_attempt(Outcome::Delivered, Verdict::Settle);
+    let mut retried = TestMachine::with_due_delivery();
     let failure = Failure {
         class: FailureClass::Transient,
         cause: Cause::Server,
@@ -259,7 +259,7 @@ fn what_was_settled_or_waits_for_its_retry_is_gone() {
         why: String::new(),
     };
     let policy = RetryPolicy::default();
-    retried.record(
+    retried.record_attempt(
         Outcome::Failed(failure),
         Verdict::Retry {
             after: Span::from_secs(5),
@@ -268,14 +268,20 @@ fn what_was_settled_or_waits_for_its_retry_is_gone() {
         },
     );
 
-    assert_eq!(settled.inspect(), Inspection::Gone);
-    assert_eq!(retried.inspect(), Inspection::Gone);
-    assert!(matches!(retried.inspect_at(Timestamp::MAX), Inspection::Due(..)));
+    assert_eq!(settled.inspect(), DueRowStatus::Gone);
+    assert_eq!(retried.inspect(), DueRowStatus::Gone);
+    assert!(matches!(
+        retried.inspect_at(Timestamp::MAX),
+        DueRowStatus::Due(..)
+    ));
 }
 
 #[test]
-fn what_is_not_due_yet_is_not_started() {
-    let world = World::with_one_due();
+fn row_does_not_start_before_due() {
+    let machine = TestMachine::with_due_delivery();
 
-    assert_eq!(world.inspect_at(world.row.0.minus(Span(1))), Inspection::Gone);
+    assert_eq!(
+        machine.inspect_at(machine.row.0.minus(Span(1))),
+        DueRowStatus::Gone
+    );
 }

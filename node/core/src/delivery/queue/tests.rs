@@ -11,16 +11,16 @@ mod random;
 mod reading;
 
 /// A queue and its store. The tests drive them in the same way as the delivery loop does.
-struct World {
-    queue: Queue,
-    rows: BTreeMap<QueueKey, BTreeSet<Row>>,
+struct QueueHarness {
+    queue: DeliveryQueue,
+    rows: BTreeMap<QueueKey, BTreeSet<ScheduleRow>>,
     held: BTreeSet<QueueKey>,
     concurrency: usize,
     now: Timestamp,
     reads: usize,
 }
 
-fn key(shard: u16, tenant: u32, destination: u32) -> QueueKey {
+fn queue_key(shard: u16, tenant: u32, destination: u32) -> QueueKey {
     QueueKey {
         shard: ShardId::new(shard).unwrap(),
         tenant: TenantNo(tenant),
@@ -28,23 +28,23 @@ fn key(shard: u16, tenant: u32, destination: u32) -> QueueKey {
     }
 }
 
-fn row(due: u64, index: u64) -> Row {
+fn row(due: u64, index: u64) -> ScheduleRow {
     (Timestamp(due), EventSeq { index, position: 0 })
 }
 
 /// A delivery that was not sent.
-fn back(seq: EventSeq) -> ReturnedDelivery {
-    ReturnedDelivery::unsent(seq)
+fn unsent_delivery(seq: EventSeq) -> ReturnedDelivery {
+    ReturnedDelivery::new_unsent(seq)
 }
 
-impl World {
+impl QueueHarness {
     fn new(in_flight: usize, concurrency: usize) -> Self {
-        let mut queue = Queue::new(Bounds {
+        let mut queue = DeliveryQueue::new(QueueLimits {
             in_flight,
             unrecorded: 10_000,
         });
         for shard in 0..4 {
-            queue.take_shard(ShardId::new(shard).unwrap());
+            queue.add_shard(ShardId::new(shard).unwrap());
         }
         Self {
             queue,
@@ -56,39 +56,42 @@ impl World {
         }
     }
 
-    fn publish(&mut self, queue: QueueKey, rows: impl IntoIterator<Item = Row>) {
+    fn publish(&mut self, queue: QueueKey, rows: impl IntoIterator<Item = ScheduleRow>) {
         for row in rows {
             self.rows.entry(queue).or_default().insert(row);
-            self.queue.note_due(queue, row.0);
+            self.queue.mark_due(queue, row.0);
         }
     }
 
     /// Adds a row, and notifies the queue with a hint that identifies the exact event.
-    fn publish_only(&mut self, queue: QueueKey, row: Row) {
+    fn publish_with_exact_hint(&mut self, queue: QueueKey, row: ScheduleRow) {
         self.rows.entry(queue).or_default().insert(row);
-        self.queue.note_row(queue, row);
+        self.queue.add_due_row(queue, row);
     }
 
-    /// Starts at most `most` deliveries.
-    fn start(&mut self, most: usize) -> Vec<(QueueKey, Row)> {
+    /// Starts at most `count_max` deliveries.
+    fn start_up_to(&mut self, count_max: usize) -> Vec<(QueueKey, ScheduleRow)> {
         let mut started = Vec::new();
-        while started.len() < most {
-            match self.queue.next(self.now) {
+        while started.len() < count_max {
+            match self.queue.next_step(self.now) {
                 None => break,
-                Some(Step::Read { queue, from, limit }) => {
+                Some(QueueStep::Read { queue, from, limit }) => {
                     self.reads += 1;
-                    let of = self.rows.entry(queue).or_default();
-                    let rows: Vec<Row> = of.range(from..).take(limit).copied().collect();
-                    self.queue.filled(queue, &rows, limit, self.now);
+                    let queue_rows = self.rows.entry(queue).or_default();
+                    let rows: Vec<ScheduleRow> = queue_rows.range(from..).take(limit).copied().collect();
+                    self.queue.add_read_rows(queue, &rows, limit, self.now);
                 }
-                Some(Step::Start { queue, row }) if self.held.contains(&queue) => self.queue.hold(queue, row),
+                Some(QueueStep::Start { queue, row }) if self.held.contains(&queue) => {
+                    self.queue.hold_destination(queue, row)
+                }
                 // The row was read ahead, but its attempt has since been recorded. The delivery loop would find that
                 // the row is gone.
-                Some(Step::Start { queue, row }) if !self.rows[&queue].contains(&row) => {
-                    self.queue.skipped(queue, self.now);
+                Some(QueueStep::Start { queue, row }) if !self.rows[&queue].contains(&row) => {
+                    self.queue.mark_skipped(queue, self.now);
                 }
-                Some(Step::Start { queue, row }) => {
-                    self.queue.started(queue, &[row], self.concurrency, 1, self.now);
+                Some(QueueStep::Start { queue, row }) => {
+                    self.queue
+                        .mark_started(queue, &[row], self.concurrency, 1, self.now);
                     started.push((queue, row));
                 }
             }
@@ -96,21 +99,22 @@ impl World {
         started
     }
 
-    fn end(&mut self, queue: QueueKey) {
-        self.queue.ended(queue, 1, ExchangeResult::Works, self.now);
+    fn end_request(&mut self, queue: QueueKey) {
+        self.queue
+            .finish_request(queue, 1, ExchangeResult::Succeeded, self.now);
     }
 
-    fn record(&mut self, queue: QueueKey, row: Row) {
+    fn record_attempt(&mut self, queue: QueueKey, row: ScheduleRow) {
         self.rows.get_mut(&queue).unwrap().remove(&row);
-        self.queue.recorded(queue, row.1);
+        self.queue.mark_recorded(queue, row.1);
     }
 
-    fn finish(&mut self, queue: QueueKey, row: Row) {
-        self.end(queue);
-        self.record(queue, row);
+    fn end_and_record(&mut self, queue: QueueKey, row: ScheduleRow) {
+        self.end_request(queue);
+        self.record_attempt(queue, row);
     }
 }
 
-fn of(started: &[(QueueKey, Row)], queue: QueueKey) -> usize {
+fn count_started(started: &[(QueueKey, ScheduleRow)], queue: QueueKey) -> usize {
     started.iter().filter(|(key, _)| *key == queue).count()
 }

@@ -53,75 +53,87 @@ fn attempts(indexes: std::ops::Range<u64>) -> Vec<CompletedAttempt> {
 }
 
 /// Returns the events and the urgency of the next proposal.
-fn next(pending: &mut Pending, now: Instant) -> Option<(Vec<u64>, ProposalUrgency)> {
+fn next_proposal(pending: &mut PendingAttempts, now: Instant) -> Option<(Vec<u64>, ProposalUrgency)> {
     let (attempts, urgency) = pending.next_proposal(now)?;
     Some((
         attempts
             .iter()
-            .map(|one| one.attempt.delivery.seq.index)
+            .map(|completed| completed.attempt.delivery.seq.index)
             .collect(),
         urgency,
     ))
 }
 
 #[test]
-fn attempts_are_collected_from_the_first_one_on() {
-    let (mut pending, now) = (Pending::default(), Instant::now());
+fn batch_window_starts_at_first_attempt() {
+    let (mut pending, now) = (PendingAttempts::default(), Instant::now());
 
     pending.add(attempts(0..1), ProposalUrgency::CanWait, now);
-    pending.add(attempts(1..3), ProposalUrgency::CanWait, now + COLLECT / 2);
+    pending.add(attempts(1..3), ProposalUrgency::CanWait, now + BATCH_WINDOW / 2);
 
-    assert_eq!(next(&mut pending, now + COLLECT / 2), None);
+    assert_eq!(next_proposal(&mut pending, now + BATCH_WINDOW / 2), None);
     assert_eq!(
-        next(&mut pending, now + COLLECT),
+        next_proposal(&mut pending, now + BATCH_WINDOW),
         Some((vec![0, 1, 2], ProposalUrgency::CanWait))
     );
     assert_eq!(pending.next_due(), None);
 }
 
 #[test]
-fn urgent_attempts_are_proposed_immediately_and_in_order() {
-    let (mut pending, now) = (Pending::default(), Instant::now());
+fn proposes_urgent_attempts_at_once_in_order() {
+    let (mut pending, now) = (PendingAttempts::default(), Instant::now());
     pending.add(attempts(0..1), ProposalUrgency::CanWait, now);
 
     pending.add(attempts(1..2), ProposalUrgency::Now, now);
-    assert_eq!(next(&mut pending, now), Some((vec![1], ProposalUrgency::Now)));
+    assert_eq!(
+        next_proposal(&mut pending, now),
+        Some((vec![1], ProposalUrgency::Now))
+    );
     pending.add(attempts(2..4), ProposalUrgency::Now, now);
-    assert_eq!(next(&mut pending, now), None);
-    pending.proposed(ProposalUrgency::Now);
+    assert_eq!(next_proposal(&mut pending, now), None);
+    pending.finish_proposal(ProposalUrgency::Now);
 
-    assert_eq!(next(&mut pending, now), Some((vec![2, 3], ProposalUrgency::Now)));
+    assert_eq!(
+        next_proposal(&mut pending, now),
+        Some((vec![2, 3], ProposalUrgency::Now))
+    );
 }
 
 #[test]
-fn a_hurry_ends_the_wait_here_and_at_the_leader() {
-    let (mut pending, now) = (Pending::default(), Instant::now());
+fn urgent_mode_flushes_node_and_leader() {
+    let (mut pending, now) = (PendingAttempts::default(), Instant::now());
     pending.add(attempts(0..1), ProposalUrgency::CanWait, now);
-    assert!(next(&mut pending, now + COLLECT).is_some());
+    assert!(next_proposal(&mut pending, now + BATCH_WINDOW).is_some());
 
-    pending.hurry(true);
-    assert_eq!(next(&mut pending, now), Some((vec![], ProposalUrgency::Now)));
-    pending.proposed(ProposalUrgency::Now);
+    pending.set_urgent(true);
+    assert_eq!(
+        next_proposal(&mut pending, now),
+        Some((vec![], ProposalUrgency::Now))
+    );
+    pending.finish_proposal(ProposalUrgency::Now);
     pending.add(attempts(1..2), ProposalUrgency::CanWait, now);
 
-    assert_eq!(next(&mut pending, now), Some((vec![1], ProposalUrgency::Now)));
+    assert_eq!(
+        next_proposal(&mut pending, now),
+        Some((vec![1], ProposalUrgency::Now))
+    );
 }
 
 #[test]
-fn full_proposals_do_not_wait_and_are_limited_in_number() {
-    let (mut pending, now) = (Pending::default(), Instant::now());
+fn full_proposals_skip_wait_up_to_limit() {
+    let (mut pending, now) = (PendingAttempts::default(), Instant::now());
 
     pending.add(attempts(0..10_000), ProposalUrgency::CanWait, now);
 
-    let sizes = std::iter::from_fn(|| next(&mut pending, now)).map(|(events, _)| events.len());
+    let sizes = std::iter::from_fn(|| next_proposal(&mut pending, now)).map(|(events, _)| events.len());
     assert_eq!(sizes.collect::<Vec<_>>(), [PROPOSAL_ATTEMPTS_MAX; PROPOSALS_MAX]);
 }
 
 #[test]
-fn a_proposal_holds_a_bounded_number_of_bytes_and_always_one_attempt() {
-    let long = PROPOSAL_BYTES_WANTED / 3;
+fn proposal_is_size_limited_but_never_empty() {
+    let long = PROPOSAL_BYTES_TARGET / 3;
     let mut waiting: VecDeque<_> = (0..4).map(|index| completed_attempt(index, long)).collect();
-    waiting.push_back(completed_attempt(9, PROPOSAL_BYTES_WANTED * 2));
+    waiting.push_back(completed_attempt(9, PROPOSAL_BYTES_TARGET * 2));
 
     let sizes = [(); 4].map(|()| take_proposal(&mut waiting).len());
 
@@ -129,11 +141,11 @@ fn a_proposal_holds_a_bounded_number_of_bytes_and_always_one_attempt() {
 }
 
 #[test]
-fn a_command_holds_a_bounded_number_of_attempts_of_one_partition() {
+fn commands_split_by_partition_and_count() {
     let mut all = attempts(0..600);
     all[599].attempt.delivery.partition = Partition::new(7).unwrap();
 
-    let shapes = commands(&all).into_iter().map(|command| {
+    let shapes = build_commands(&all).into_iter().map(|command| {
         let Command::RecordAttempts(command) = command else {
             panic!("{command:?}")
         };
@@ -144,7 +156,7 @@ fn a_command_holds_a_bounded_number_of_attempts_of_one_partition() {
 }
 
 #[test]
-fn the_responses_of_rejected_batches_count_towards_the_size() {
+fn size_includes_rejected_batch_responses() {
     let rejected = |index| {
         let mut completed = completed_attempt(index, 0);
         completed.attempt.rejections.push(BatchRejection {
@@ -162,7 +174,7 @@ fn the_responses_of_rejected_batches_count_towards_the_size() {
     let taken = take_proposal(&mut (0..1000).map(rejected).collect());
 
     assert!(
-        taken.len() * 16 * 1024 <= PROPOSAL_BYTES_WANTED,
+        taken.len() * 16 * 1024 <= PROPOSAL_BYTES_TARGET,
         "{}",
         taken.len()
     );

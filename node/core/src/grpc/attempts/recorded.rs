@@ -18,49 +18,51 @@ use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::convert;
-use crate::grpc::attempts::{Filter, Found, messages, page_request, size};
+use crate::grpc::attempts::{
+    AttemptsQuery, AttemptsQueryResult, estimate_size, parse_page_request, records_to_proto,
+};
 use crate::grpc::page::read_page;
 use crate::operations::error::ApiError;
 use crate::operations::parse;
-use crate::operations::{Operations, follow};
+use crate::operations::{ApiOperations, long_poll};
 
 /// Returns how long a request may wait for new attempts.
-pub(super) fn wait(request: &ListAttemptsRequest) -> Result<Duration, ApiError> {
+pub(super) fn parse_wait(request: &ListAttemptsRequest) -> Result<Duration, ApiError> {
     if request.order() == Order::NewestFirst {
-        let why = "must be oldest first or omitted when `by_record` is set";
-        return Err(ApiError::invalid("order", why));
+        let reason = "must be oldest first or omitted when `by_record` is set";
+        return Err(ApiError::invalid("order", reason));
     }
     let Some(wait) = &request.wait else {
         return Ok(Duration::ZERO);
     };
     let wait = convert::span_of(wait).ok_or_else(|| ApiError::invalid("wait", "must not be negative"))?;
     if request.until.is_some() && !wait.as_duration().is_zero() {
-        let why = "cannot be combined with `wait`";
-        return Err(ApiError::invalid("until", why));
+        let reason = "cannot be combined with `wait`";
+        return Err(ApiError::invalid("until", reason));
     }
     Ok(wait.min(limits::LIST_WAIT_MAX).as_duration())
 }
 
 /// Returns a page. If it would be empty and the request sets `wait`, waits for new attempts until `until`.
 pub(super) async fn list(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: &ListAttemptsRequest,
     until: Instant,
 ) -> Result<ListAttemptsResponse, ApiError> {
     let tenant: TenantId = parse::id("tenant", &request.tenant)?;
     let mut freshness = parse::freshness(request.consistency.as_ref())?;
-    let filter = Filter::read(request)?;
-    let page_request = page_request(request)?;
-    let follower = match wait(request)? {
+    let filter = AttemptsQuery::from_request(request)?;
+    let page_request = parse_page_request(request)?;
+    let follower = match parse_wait(request)? {
         Duration::ZERO => None,
-        _ => Some(operations.follower(&tenant)?),
+        _ => Some(operations.reserve_long_poll(&tenant)?),
     };
     let rows = page_request.rows;
     let mut after = page_request.after.clone();
     let mut from_now = follower.is_some() && request.since.is_none() && after.is_none();
     let mut has_waited = false;
     loop {
-        let looked = Instant::now();
+        let polled_at = Instant::now();
         let query = {
             let (filter, after) = (filter.clone(), after.clone());
             move |view: &dyn StoreReader, tenant: &Tenant| {
@@ -69,74 +71,76 @@ pub(super) async fn list(
                     true => Some(end.cursor(LogIndex(u64::MAX))),
                     false => after.clone(),
                 };
-                let found = find(&filter, view, tenant, rows, after.as_deref())?;
+                let found = find_page(&filter, view, tenant, rows, after.as_deref())?;
                 Ok((query::format(view)?, end, found))
             }
         };
-        let answered = operations.query_tenant(freshness, &tenant, query).await?;
-        let (format, end, found) = answered.value;
+        let queried = operations.query_tenant(freshness, &tenant, query).await?;
+        let (format, end, found) = queried.value;
         if follower.is_some() && format < FORMAT_V2 {
             return Err(ApiError::FormatNeeded {
                 needed: FORMAT_V2,
-                present: format,
+                current: format,
             });
         }
-        let (attempts, next, _) = found.page(request)?;
+        let (attempts, next, _) = found.into_page(request)?;
         let is_at_end = next.is_none();
         // Computes the position after all attempts in this view of the state. Attempts that are recorded later sort
         // after this position on every node.
-        let end = || follower.is_some().then(|| end.cursor(answered.token.index));
+        let end = || follower.is_some().then(|| end.cursor(queried.token.index));
         let next = next.or_else(end);
         if !attempts.is_empty() || follower.is_none() || Instant::now() >= until {
             return Ok(ListAttemptsResponse {
                 attempts,
                 searched_to: None,
-                next_page_token: page_request.next(next.as_deref()),
-                applied: answered.token.to_string(),
-                age: answered.age.and_then(convert::length),
+                next_page_token: page_request.next_token(next.as_deref()),
+                applied: queried.token.to_string(),
+                age: queried.age.and_then(convert::length),
             });
         }
         if is_at_end {
             if has_waited {
-                follow::check_age(answered.age)?;
+                long_poll::check_staleness(queried.age)?;
             }
-            operations.await_more(answered.token.index, looked, until).await?;
+            operations
+                .await_new_entries(queried.token.index, polled_at, until)
+                .await?;
             has_waited = true;
         }
         (after, freshness, from_now) = (next, Freshness::Local, false);
     }
 }
 
-fn find(
-    asked: &Filter,
+fn find_page(
+    query: &AttemptsQuery,
     view: &dyn StoreReader,
     tenant: &Tenant,
     rows: usize,
     after: Option<&[u8]>,
-) -> Result<Found, StoreError> {
-    let mut filter = asked.filter.clone();
-    if let Some(id) = &asked.destination {
+) -> Result<AttemptsQueryResult, StoreError> {
+    let mut filter = query.filter.clone();
+    if let Some(id) = &query.destination {
         let Some(destination) = config::last_destination(view, tenant, id)? else {
-            return Ok(Found::NoDestination);
+            return Ok(AttemptsQueryResult::NoDestination);
         };
         filter.destination = Some(destination.number);
     }
-    if let Some(id) = asked.event {
+    if let Some(id) = query.event {
         let is_own = id.partition == Partition::for_tenant(&tenant.id);
         let is_known = is_own
             && (event::event(view, tenant.number, id)?.is_some()
                 || event::may_have_expired(view, tenant.number, id)?);
         if !is_known {
-            return Ok(Found::NoEvent);
+            return Ok(AttemptsQueryResult::NoEvent);
         }
         filter.event = Some(id.seq);
     }
-    let of = (Partition::for_tenant(&tenant.id), tenant.number);
-    let page = read_page(rows, after, size, |from, budget| {
-        recorded::list(view, of, &filter, from, budget)
+    let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
+    let page = read_page(rows, after, estimate_size, |from, budget| {
+        recorded::list(view, tenant_key, &filter, from, budget)
     })?;
-    Ok(Found::Page {
-        attempts: messages(view, &page.rows)?,
+    Ok(AttemptsQueryResult::Page {
+        attempts: records_to_proto(view, &page.rows)?,
         reached: None,
         next: page.next,
     })
@@ -147,32 +151,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_list_without_an_end_can_be_waited_for_and_never_for_long() {
+    fn wait_is_capped_and_needs_open_range() {
         let second = Some(prost_types::Duration { seconds: 1, nanos: 0 });
-        let right = ListAttemptsRequest {
+        let valid = ListAttemptsRequest {
             by_record: true,
             wait: second,
             ..ListAttemptsRequest::default()
         };
         let long = ListAttemptsRequest {
             wait: convert::length(Duration::from_secs(3600)),
-            ..right.clone()
+            ..valid.clone()
         };
-        let mut wrong = vec![right.clone(); 3];
-        wrong[0].order = Order::NewestFirst.into();
-        wrong[1].until = Some(prost_types::Timestamp::default());
-        wrong[2].wait = Some(prost_types::Duration {
+        let mut invalid = vec![valid.clone(); 3];
+        invalid[0].order = Order::NewestFirst.into();
+        invalid[1].until = Some(prost_types::Timestamp::default());
+        invalid[2].wait = Some(prost_types::Duration {
             seconds: -1,
             nanos: 0,
         });
 
-        assert_eq!(wait(&right), Ok(Duration::from_secs(1)));
-        assert_eq!(wait(&long), Ok(Duration::from_secs(30)));
-        for (wrong, field) in wrong.iter().zip(["order", "until", "wait"]) {
-            let refused = wait(wrong).unwrap_err();
+        assert_eq!(parse_wait(&valid), Ok(Duration::from_secs(1)));
+        assert_eq!(parse_wait(&long), Ok(Duration::from_secs(30)));
+        for (invalid, field) in invalid.iter().zip(["order", "until", "wait"]) {
+            let rejected = parse_wait(invalid).unwrap_err();
             assert!(
-                matches!(&refused, ApiError::Invalid(errors) if errors[0].field == field),
-                "{refused:?}"
+                matches!(&rejected, ApiError::Invalid(errors) if errors[0].field == field),
+                "{rejected:?}"
             );
         }
     }

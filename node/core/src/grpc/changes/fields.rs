@@ -10,7 +10,7 @@ use pushrail_model::units::format_duration;
 use crate::convert::{self, destination, rfc3339};
 
 /// Fields that the first release did not have.
-const ADDED: &[&str] = &[
+const FIELDS_ADDED_LATER: &[&str] = &[
     "filter",
     "disabled",
     "transform",
@@ -27,22 +27,22 @@ const ADDED: &[&str] = &[
 
 /// Returns the fields that differ before and after a change, in the order in which they appear in the object's API
 /// message.
-pub(super) fn differences(change: &Change) -> Vec<FieldChange> {
+pub(super) fn diff_fields(change: &Change) -> Vec<FieldChange> {
     let details = &change.details;
-    let before = details.before.as_ref().map(fields).unwrap_or_default();
-    let after = details.after.as_ref().map(fields).unwrap_or_default();
+    let before = details.before.as_ref().map(object_fields).unwrap_or_default();
+    let after = details.after.as_ref().map(object_fields).unwrap_or_default();
     let longer = if after.is_empty() { &before } else { &after };
-    let mut differ: Vec<FieldChange> = (0..longer.len())
-        .map(|place| FieldChange {
-            field: longer[place].0.to_owned(),
-            before: before.get(place).map(|(_, value)| value.clone()),
-            after: after.get(place).map(|(_, value)| value.clone()),
+    let mut changed: Vec<FieldChange> = (0..longer.len())
+        .map(|index| FieldChange {
+            field: longer[index].0.to_owned(),
+            before: before.get(index).map(|(_, value)| value.clone()),
+            after: after.get(index).map(|(_, value)| value.clone()),
             secret: false,
         })
         .filter(|field| field.before != field.after && !is_new_and_empty(field))
         .collect();
     if details.refilter && details.before.is_none() {
-        differ.push(FieldChange {
+        changed.push(FieldChange {
             field: "refilter".to_owned(),
             before: None,
             after: Some("true".to_owned()),
@@ -50,11 +50,13 @@ pub(super) fn differences(change: &Change) -> Vec<FieldChange> {
         });
     }
     match details.action {
-        Action::DestinationCreated | Action::DestinationRemoved => differ.push(secret("credential")),
+        Action::DestinationCreated | Action::DestinationRemoved => {
+            changed.push(secret_field_change("credential"))
+        }
         Action::CredentialRotated => {
-            differ.push(secret("credential"));
+            changed.push(secret_field_change("credential"));
             if (details.overlap_before, details.overlap_until) != (None, None) {
-                differ.push(FieldChange {
+                changed.push(FieldChange {
                     field: "credential_overlap_until".to_owned(),
                     before: details.overlap_before.map(rfc3339),
                     after: details.overlap_until.map(rfc3339),
@@ -101,18 +103,18 @@ pub(super) fn differences(change: &Change) -> Vec<FieldChange> {
         | Action::ApiKeyCreated
         | Action::ApiKeyRevoked => {}
     }
-    differ
+    changed
 }
 
 /// Whether a field was added after the first release and is empty. Such fields are omitted, so that old changes are
 /// displayed as before.
 fn is_new_and_empty(field: &FieldChange) -> bool {
     let is_empty = |value: &Option<String>| value.as_deref().unwrap_or_default().is_empty();
-    ADDED.contains(&field.field.as_str()) && is_empty(&field.before) && is_empty(&field.after)
+    FIELDS_ADDED_LATER.contains(&field.field.as_str()) && is_empty(&field.before) && is_empty(&field.after)
 }
 
 /// Formats a limit. The result is empty for 0, which means no limit.
-fn limit(limit: u64) -> String {
+fn format_limit(limit: u64) -> String {
     match limit {
         0 => String::new(),
         limit => limit.to_string(),
@@ -126,7 +128,7 @@ fn short_hash(hash: &str) -> String {
         .unwrap_or_default()
 }
 
-fn secret(field: &str) -> FieldChange {
+fn secret_field_change(field: &str) -> FieldChange {
     FieldChange {
         field: field.to_owned(),
         before: None,
@@ -136,7 +138,7 @@ fn secret(field: &str) -> FieldChange {
 }
 
 /// Returns the fields of an object, always in the same order.
-fn fields(image: &ObjectState) -> Vec<(&'static str, String)> {
+fn object_fields(image: &ObjectState) -> Vec<(&'static str, String)> {
     match image {
         ObjectState::Tenant {
             description,
@@ -146,18 +148,24 @@ fn fields(image: &ObjectState) -> Vec<(&'static str, String)> {
             profile,
         } => vec![
             ("description", description.clone()),
-            ("retention.attempts", span(retention.attempts())),
-            ("retention.events", span(retention.events())),
-            ("retention.dead_letters", span(retention.dead_letters())),
-            ("retention.idempotency_keys", span(retention.idempotency_keys())),
-            ("quota.events_per_second", limit(quota.events_per_second.into())),
-            ("quota.bytes_per_second", limit(quota.bytes_per_second)),
-            ("quota.deliveries_waiting", limit(quota.deliveries_waiting)),
+            ("retention.attempts", format_span(retention.attempts())),
+            ("retention.events", format_span(retention.events())),
+            ("retention.dead_letters", format_span(retention.dead_letters())),
+            (
+                "retention.idempotency_keys",
+                format_span(retention.idempotency_keys()),
+            ),
+            (
+                "quota.events_per_second",
+                format_limit(quota.events_per_second.into()),
+            ),
+            ("quota.bytes_per_second", format_limit(quota.bytes_per_second)),
+            ("quota.deliveries_waiting", format_limit(quota.deliveries_waiting)),
             ("recipients", recipients.join(", ")),
             ("display_name", profile.display_name.clone()),
-            ("labels", destination::in_a_line(&profile.labels)),
+            ("labels", destination::format_labels(&profile.labels)),
         ],
-        ObjectState::Destination { spec, state } => destination::fields(spec, state),
+        ObjectState::Destination { spec, state } => destination::change_log_fields(spec, state),
         ObjectState::Route {
             patterns,
             disabled,
@@ -212,16 +220,16 @@ fn fields(image: &ObjectState) -> Vec<(&'static str, String)> {
             passed,
             window,
             retransform,
-        } => job(*kind, *cause, *state, *total)
+        } => job_fields(*kind, *cause, *state, *total)
             .into_iter()
             .chain([("taken", taken.to_string()), ("passed", passed.to_string())])
-            .chain(window.iter().flat_map(span_of_job))
+            .chain(window.iter().flat_map(job_window_fields))
             .chain(retransform.then(|| ("retransform", "true".to_owned())))
             .collect(),
     }
 }
 
-fn job(
+fn job_fields(
     kind: JobKind,
     cause: Option<Cause>,
     state: JobState,
@@ -258,7 +266,7 @@ fn job(
 }
 
 /// Returns the fields of a job that replays a time range.
-fn span_of_job(window: &JobWindow) -> [(&'static str, String); 3] {
+fn job_window_fields(window: &JobWindow) -> [(&'static str, String); 3] {
     let until = match window.until {
         Timestamp::MAX => "its beginning".to_owned(),
         until => rfc3339(until),
@@ -271,7 +279,7 @@ fn span_of_job(window: &JobWindow) -> [(&'static str, String); 3] {
 }
 
 /// Formats a duration in the largest unit that divides it evenly.
-fn span(span: Span) -> String {
+fn format_span(span: Span) -> String {
     format_duration(span.as_duration())
 }
 
@@ -282,7 +290,7 @@ mod tests {
 
     use super::*;
 
-    fn spec(concurrency: u32) -> Option<ObjectState> {
+    fn destination_state(concurrency: u32) -> Option<ObjectState> {
         Some(ObjectState::Destination {
             spec: Box::new(DestinationSpec {
                 kind: "webhook".to_owned(),
@@ -294,7 +302,7 @@ mod tests {
         })
     }
 
-    fn change(details: ChangeDetails) -> Change {
+    fn change_with_details(details: ChangeDetails) -> Change {
         Change {
             at: Timestamp(1),
             actor: Actor::default(),
@@ -305,14 +313,14 @@ mod tests {
     }
 
     #[test]
-    fn only_what_differs_is_listed_with_what_it_was_and_what_it_is() {
+    fn lists_changed_fields_with_both_values() {
         let details = ChangeDetails {
-            before: spec(1),
-            after: spec(2),
+            before: destination_state(1),
+            after: destination_state(2),
             ..ChangeDetails::new(&"acme".parse().unwrap(), "hook", Action::DestinationUpdated)
         };
 
-        let fields = differences(&change(details));
+        let fields = diff_fields(&change_with_details(details));
 
         assert_eq!(
             fields,
@@ -326,9 +334,9 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_is_listed_and_never_shown() {
+    fn lists_secret_without_value() {
         let created = ChangeDetails {
-            after: spec(1),
+            after: destination_state(1),
             ..ChangeDetails::new(&"acme".parse().unwrap(), "hook", Action::DestinationCreated)
         };
         let rotated = ChangeDetails {
@@ -340,13 +348,13 @@ mod tests {
             ..ChangeDetails::new(&"acme".parse().unwrap(), "hook", Action::CredentialRotated)
         };
 
-        let created = differences(&change(created));
-        let rotated = differences(&change(rotated));
-        let ended = differences(&change(ended));
+        let created = diff_fields(&change_with_details(created));
+        let rotated = diff_fields(&change_with_details(rotated));
+        let ended = diff_fields(&change_with_details(ended));
 
-        assert_eq!(created.last(), Some(&secret("credential")));
+        assert_eq!(created.last(), Some(&secret_field_change("credential")));
         assert!(created.iter().all(|field| field.before.is_none()));
-        assert_eq!(rotated.first(), Some(&secret("credential")));
+        assert_eq!(rotated.first(), Some(&secret_field_change("credential")));
         assert_eq!(
             rotated.last().unwrap().after.as_deref(),
             Some("2026-09-21T14:13:20Z")
@@ -359,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_tells_at_its_end_what_it_has_done() {
+    fn finished_job_reports_its_totals() {
         let job = |state, taken| {
             Some(ObjectState::Job {
                 kind: JobKind::Discard,
@@ -382,8 +390,8 @@ mod tests {
             ..ChangeDetails::new(&"acme".parse().unwrap(), "hook", Action::JobStarted)
         };
 
-        let told = |details| -> Vec<(String, String)> {
-            let fields = differences(&change(details)).into_iter();
+        let changed_fields = |details| -> Vec<(String, String)> {
+            let fields = diff_fields(&change_with_details(details)).into_iter();
             fields
                 .map(|field| (field.field, field.after.unwrap_or_default()))
                 .collect()
@@ -395,9 +403,9 @@ mod tests {
                 .collect()
         };
 
-        assert_eq!(told(ended), pairs(&[("state", "done"), ("taken", "9")]));
+        assert_eq!(changed_fields(ended), pairs(&[("state", "done"), ("taken", "9")]));
         assert_eq!(
-            told(begun),
+            changed_fields(begun),
             pairs(&[
                 ("kind", "discard"),
                 ("cause", "too_large"),

@@ -13,14 +13,14 @@ use crate::operations::error::{ApiError, FieldError};
 pub(in crate::grpc) const MEMBERS_MAX: usize = 7;
 
 /// Validates the members of a new cluster. `node`, which received the request, must be one of them.
-pub(super) fn members(
-    asked: &[MemberAddresses],
+pub(super) fn validate_initial_members(
+    requested: &[MemberAddresses],
     node: NodeId,
 ) -> Result<BTreeMap<NodeId, NodeAddresses>, ApiError> {
-    let (members, mut errors) = parse_members(asked);
-    if asked.is_empty() || asked.len() > MEMBERS_MAX {
-        let why = format!("must have 1 to {MEMBERS_MAX} members, got {}", asked.len());
-        errors.push(FieldError::new("members", why));
+    let (members, mut errors) = parse_members(requested);
+    if requested.is_empty() || requested.len() > MEMBERS_MAX {
+        let reason = format!("must have 1 to {MEMBERS_MAX} members, got {}", requested.len());
+        errors.push(FieldError::new("members", reason));
     }
     if !members.contains_key(&node) {
         errors.push(FieldError::new(
@@ -36,11 +36,11 @@ pub(super) fn members(
 }
 
 /// Returns the members and the errors in their ids and addresses.
-fn parse_members(asked: &[MemberAddresses]) -> (BTreeMap<NodeId, NodeAddresses>, Vec<FieldError>) {
+fn parse_members(requested: &[MemberAddresses]) -> (BTreeMap<NodeId, NodeAddresses>, Vec<FieldError>) {
     let mut errors = Vec::new();
     let mut seen = BTreeSet::new();
     let mut members = BTreeMap::new();
-    for (at, member) in asked.iter().enumerate() {
+    for (at, member) in requested.iter().enumerate() {
         let field = |name: &str| format!("members[{at}].{name}");
         if member.node == 0 {
             errors.push(FieldError::new(&field("node"), "must be greater than 0"));
@@ -51,8 +51,8 @@ fn parse_members(asked: &[MemberAddresses]) -> (BTreeMap<NodeId, NodeAddresses>,
             ("http", &member.http),
         ] {
             if !is_address(address) {
-                let why = format!("must be host:port, such as 10.0.0.1:7400, got `{address}`");
-                errors.push(FieldError::new(&field(name), why));
+                let reason = format!("must be host:port, such as 10.0.0.1:7400, got `{address}`");
+                errors.push(FieldError::new(&field(name), reason));
             } else if !seen.insert(address) {
                 errors.push(FieldError::new(
                     &field(name),
@@ -76,15 +76,16 @@ fn parse_members(asked: &[MemberAddresses]) -> (BTreeMap<NodeId, NodeAddresses>,
 }
 
 /// Validates a member that is being added or whose addresses are being changed.
-pub(crate) fn member(
+pub(crate) fn validate_member(
     name: &str,
-    asked: Option<MemberAddresses>,
+    requested: Option<MemberAddresses>,
 ) -> Result<(NodeId, NodeAddresses), ApiError> {
-    let asked = asked.ok_or_else(|| ApiError::invalid(name, "a node id and its addresses are required"))?;
-    let node = NodeId(asked.node);
-    let (mut found, mut errors) = parse_members(&[asked]);
-    for one in &mut errors {
-        one.field = one.field.replace("members[0]", name);
+    let requested =
+        requested.ok_or_else(|| ApiError::invalid(name, "a node id and its addresses are required"))?;
+    let node = NodeId(requested.node);
+    let (mut found, mut errors) = parse_members(&[requested]);
+    for error in &mut errors {
+        error.field = error.field.replace("members[0]", name);
     }
     match found.remove(&node) {
         Some(addresses) if errors.is_empty() => Ok((node, addresses)),
@@ -103,8 +104,9 @@ fn is_host(text: &str) -> bool {
     match bare {
         Some(address) => address.parse::<Ipv6Addr>().is_ok(),
         None => {
-            let known = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '-' | '_');
-            !text.is_empty() && text.chars().all(known)
+            let is_allowed =
+                |character: char| character.is_ascii_alphanumeric() || matches!(character, '.' | '-' | '_');
+            !text.is_empty() && text.chars().all(is_allowed)
         }
     }
 }
@@ -123,23 +125,31 @@ mod tests {
         }
     }
 
-    fn fields(asked: &[MemberAddresses]) -> Vec<String> {
-        match members(asked, NodeId(1)) {
-            Err(ApiError::Invalid(errors)) => errors.into_iter().map(|one| one.field).collect(),
+    fn invalid_fields(requested: &[MemberAddresses]) -> Vec<String> {
+        match validate_initial_members(requested, NodeId(1)) {
+            Err(ApiError::Invalid(errors)) => errors.into_iter().map(|error| error.field).collect(),
             other => panic!("{other:?}"),
         }
     }
 
     #[test]
-    fn members_are_distinct_and_reachable_and_hold_the_node_that_is_asked() {
+    fn members_are_valid_unique_and_include_self() {
         assert_eq!(
-            members(&[member(1, 10), member(2, 20)], NodeId(1)).unwrap().len(),
+            validate_initial_members(&[member(1, 10), member(2, 20)], NodeId(1))
+                .unwrap()
+                .len(),
             2
         );
-        assert_eq!(fields(&[]), ["members", "members"]);
-        assert_eq!(fields(&[member(2, 20)]), ["members"]);
-        assert_eq!(fields(&[member(1, 10), member(1, 20)]), ["members[1].node"]);
-        assert_eq!(fields(&[member(1, 10), member(2, 12)]), ["members[1].peer"]);
+        assert_eq!(invalid_fields(&[]), ["members", "members"]);
+        assert_eq!(invalid_fields(&[member(2, 20)]), ["members"]);
+        assert_eq!(
+            invalid_fields(&[member(1, 10), member(1, 20)]),
+            ["members[1].node"]
+        );
+        assert_eq!(
+            invalid_fields(&[member(1, 10), member(2, 12)]),
+            ["members[1].peer"]
+        );
         for errors in [
             "localhost",
             "http://a:1",
@@ -153,12 +163,12 @@ mod tests {
                 client: errors.to_owned(),
                 ..member(1, 10)
             };
-            assert_eq!(fields(&[nowhere]), ["members[0].client"], "{errors}");
+            assert_eq!(invalid_fields(&[nowhere]), ["members[0].client"], "{errors}");
         }
-        let six = MemberAddresses {
+        let ipv6 = MemberAddresses {
             client: "[::1]:7400".to_owned(),
             ..member(1, 10)
         };
-        assert!(members(&[six], NodeId(1)).is_ok());
+        assert!(validate_initial_members(&[ipv6], NodeId(1)).is_ok());
     }
 }

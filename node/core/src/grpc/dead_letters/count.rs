@@ -13,59 +13,63 @@ use pushrail_model::time::{Span, Timestamp};
 use crate::convert;
 use crate::grpc::filter;
 use crate::grpc::page::PageRequest;
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::validator::FieldValidator;
 
 /// The default number of parts that the time range is divided into.
 const PARTS_DEFAULT: u32 = 48;
 
 /// Counts dead letters.
 pub(super) async fn count(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: CountDeadLettersRequest,
 ) -> Result<CountDeadLettersResponse, ApiError> {
-    let mut validator = Validator::default();
-    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-    let destination: Option<DestinationId> = validator.id("destination", &request.destination);
-    let parts = parts(&mut validator, request.parts);
+    let mut validator = FieldValidator::default();
+    let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+    let destination: Option<DestinationId> = validator.parse_id("destination", &request.destination);
+    let parts = validate_parts(&mut validator, request.parts);
     let (tenant, destination) = validator.finish(tenant.zip(destination))?;
-    let cause = filter::cause(request.cause)?;
+    let cause = filter::parse_cause(request.cause)?;
     let freshness = parse::freshness(request.consistency.as_ref())?;
-    let asked = CountDeadLettersRequest {
+    let token_filter = CountDeadLettersRequest {
         page_token: String::new(),
         consistency: None,
         ..request.clone()
     };
-    let page_request = PageRequest::of(0, &request.page_token, "deaths", &asked)?;
-    let place = page_request.after.as_deref().map(Place::read).transpose()?;
+    let page_request = PageRequest::parse_for_message(0, &request.page_token, "deaths", &token_filter)?;
+    let cursor = page_request
+        .after
+        .as_deref()
+        .map(CountCursor::decode)
+        .transpose()?;
     // The time range excludes its end, so add one microsecond to include a dead letter that is created right now.
     let now = operations.replica().lease().state_now().plus(Span(1));
     let query = move |view: &dyn StoreReader, tenant: &Tenant| {
-        let of = (Partition::for_tenant(&tenant.id), tenant.number);
+        let scope = (Partition::for_tenant(&tenant.id), tenant.number);
         let Some(destination) = config::destination(view, tenant, &destination)? else {
             return Ok(None);
         };
-        let (since, until, after) = match &place {
-            Some(place) => (place.since, place.until, Some(place.after.as_slice())),
-            None => match dead_letters::oldest_time(view, of, destination.number)? {
+        let (since, until, after) = match &cursor {
+            Some(cursor) => (cursor.since, cursor.until, Some(cursor.after.as_slice())),
+            None => match dead_letters::oldest_time(view, scope, destination.number)? {
                 Some(oldest) => (oldest, now.max(oldest.plus(Span(1))), None),
                 None => return Ok(Some((now, now, None))),
             },
         };
-        let of = (of.0, of.1, destination.number);
+        let scope = (scope.0, scope.1, destination.number);
         let span = (since, until, parts);
-        let deaths = dead_letters::histogram(view, of, cause, span, after, limits::COUNT_READS_MAX)?;
-        Ok(Some((since, until, Some(deaths))))
+        let counts = dead_letters::histogram(view, scope, cause, span, after, limits::COUNT_READS_MAX)?;
+        Ok(Some((since, until, Some(counts))))
     };
-    let answered = operations.query_tenant(freshness, &tenant, query).await?;
-    let (since, until, deaths) = answered.value.ok_or(ApiError::NotFound {
+    let queried = operations.query_tenant(freshness, &tenant, query).await?;
+    let (since, until, counts) = queried.value.ok_or(ApiError::NotFound {
         object_type: ObjectType::Destination,
         id: request.destination,
     })?;
-    let (parts, next) = deaths.map_or_else(Default::default, |deaths| (deaths.parts, deaths.next));
-    let next = next.map(|after| Place { since, until, after }.bytes());
+    let (parts, next) = counts.map_or_else(Default::default, |counts| (counts.parts, counts.next));
+    let next = next.map(|after| CountCursor { since, until, after }.encode());
     Ok(CountDeadLettersResponse {
         parts: parts
             .into_iter()
@@ -75,17 +79,17 @@ pub(super) async fn count(
             })
             .collect(),
         until: convert::moment(until),
-        next_page_token: page_request.next(next.as_deref()),
-        applied: answered.token.to_string(),
-        age: answered.age.and_then(convert::length),
+        next_page_token: page_request.next_token(next.as_deref()),
+        applied: queried.token.to_string(),
+        age: queried.age.and_then(convert::length),
     })
 }
 
 /// Validates the number of parts that the time range is divided into. 0 selects the default.
-pub(in crate::grpc) fn parts(validator: &mut Validator, parts: u32) -> u32 {
+pub(in crate::grpc) fn validate_parts(validator: &mut FieldValidator, parts: u32) -> u32 {
     if parts > limits::COUNT_PARTS_MAX {
-        let why = format!("must be at most {}, got {parts}", limits::COUNT_PARTS_MAX);
-        validator.reject("parts", why);
+        let reason = format!("must be at most {}, got {parts}", limits::COUNT_PARTS_MAX);
+        validator.reject("parts", reason);
     }
     if parts == 0 { PARTS_DEFAULT } else { parts }
 }
@@ -93,14 +97,14 @@ pub(in crate::grpc) fn parts(validator: &mut Validator, parts: u32) -> u32 {
 /// The position at which a paginated count continues. It includes the time range, so that all pages cover the same
 /// range.
 #[derive(Clone, Debug)]
-struct Place {
+struct CountCursor {
     since: Timestamp,
     until: Timestamp,
     after: Vec<u8>,
 }
 
-impl Place {
-    fn read(bytes: &[u8]) -> Result<Self, ApiError> {
+impl CountCursor {
+    fn decode(bytes: &[u8]) -> Result<Self, ApiError> {
         let (since, rest) = bytes.split_first_chunk::<8>().ok_or(ApiError::PageToken)?;
         let (until, after) = rest.split_first_chunk::<8>().ok_or(ApiError::PageToken)?;
         Ok(Self {
@@ -110,7 +114,7 @@ impl Place {
         })
     }
 
-    fn bytes(&self) -> Vec<u8> {
+    fn encode(&self) -> Vec<u8> {
         let (since, until) = (self.since.0.to_be_bytes(), self.until.0.to_be_bytes());
         [since.as_slice(), &until, &self.after].concat()
     }

@@ -19,8 +19,8 @@ use crate::convert;
 use crate::grpc::events::{destination_context, explain};
 use crate::grpc::filter;
 use crate::grpc::page::PageRequest;
-use crate::grpc::request_heads::RequestHeads;
-use crate::operations::Operations;
+use crate::grpc::request_heads::RequestReconstructor;
+use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
 
@@ -29,33 +29,33 @@ const ATTEMPTS_MAX: usize = limits::ATTEMPT_MARKS_MAX;
 
 /// Explains one dead letter.
 pub(in crate::grpc) async fn get(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: GetDeadLetterRequest,
 ) -> Result<GetDeadLetterResponse, ApiError> {
     let tenant: TenantId = parse::id("tenant", &request.tenant)?;
     let id: DeliveryId = parse::id("delivery", &request.delivery)?;
     let freshness = parse::freshness(request.consistency.as_ref())?;
-    let query = move |view: &dyn StoreReader, tenant: &Tenant| details(view, tenant, id);
-    let answered = operations.query_tenant(freshness, &tenant, query).await?;
-    let mut details = answered.value.ok_or(ApiError::NotFound {
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| read_details(view, tenant, id);
+    let queried = operations.query_tenant(freshness, &tenant, query).await?;
+    let mut details = queried.value.ok_or(ApiError::NotFound {
         object_type: ObjectType::DeadLetter,
         id: request.delivery,
     })?;
-    details.applied = answered.token.to_string();
-    details.age = answered.age.and_then(convert::length);
+    details.applied = queried.token.to_string();
+    details.age = queried.age.and_then(convert::length);
     Ok(details)
 }
 
 /// Counts dead letters by cause.
-pub(in crate::grpc) async fn causes(
-    operations: &Operations,
+pub(in crate::grpc) async fn count_by_cause(
+    operations: &ApiOperations,
     request: ListDeadLetterCausesRequest,
 ) -> Result<ListDeadLetterCausesResponse, ApiError> {
     let tenant: TenantId = parse::id("tenant", &request.tenant)?;
-    let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
+    let destination: Option<DestinationId> = filter::parse_optional_id("destination", &request.destination)?;
     let freshness = parse::freshness(request.consistency.as_ref())?;
     let parts = ["causes", &request.tenant, &request.destination];
-    let page_request = PageRequest::read(request.page_size, &request.page_token, &parts)?;
+    let page_request = PageRequest::parse(request.page_size, &request.page_token, &parts)?;
     let (rows, after) = (page_request.rows, page_request.after.clone());
     let query = move |view: &dyn StoreReader, tenant: &Tenant| {
         let number = match &destination {
@@ -65,26 +65,30 @@ pub(in crate::grpc) async fn causes(
             },
             None => None,
         };
-        let of = (Partition::for_tenant(&tenant.id), tenant.number);
-        let page = dead_letters::count_by_cause(view, of, number, after.as_deref(), rows)?;
+        let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
+        let page = dead_letters::count_by_cause(view, tenant_key, number, after.as_deref(), rows)?;
         let counting = dead_letters::counting_cursor(view)?.is_some();
-        Ok(Some((with_names(view, of, &page.rows)?, page.next, counting)))
+        Ok(Some((
+            cause_groups_to_proto(view, tenant_key, &page.rows)?,
+            page.next,
+            counting,
+        )))
     };
-    let answered = operations.query_tenant(freshness, &tenant, query).await?;
-    let (causes, next, counting) = answered.value.ok_or(ApiError::NotFound {
+    let queried = operations.query_tenant(freshness, &tenant, query).await?;
+    let (causes, next, counting) = queried.value.ok_or(ApiError::NotFound {
         object_type: ObjectType::Destination,
         id: request.destination,
     })?;
     Ok(ListDeadLetterCausesResponse {
         causes,
         counting,
-        next_page_token: page_request.next(next.as_deref()),
-        applied: answered.token.to_string(),
-        age: answered.age.and_then(convert::length),
+        next_page_token: page_request.next_token(next.as_deref()),
+        applied: queried.token.to_string(),
+        age: queried.age.and_then(convert::length),
     })
 }
 
-fn details(
+fn read_details(
     view: &dyn StoreReader,
     tenant: &Tenant,
     id: DeliveryId,
@@ -101,11 +105,11 @@ fn details(
         event::event(view, tenant.number, id.event)?,
         config::destination_by_number(view, key.partition, key.tenant, key.destination)?,
     );
-    let (Some(letter), Some(delivery), Some(event), Some(destination)) = parts else {
+    let (Some(dead_letter), Some(delivery), Some(event), Some(destination)) = parts else {
         return Ok(None);
     };
     let attempts = attempts::list_for_delivery(view, &key, &delivery, ATTEMPTS_MAX)?;
-    let requests = RequestHeads::new(view).of_delivery(&attempts, &event)?;
+    let requests = RequestReconstructor::new(view).for_delivery(&attempts, &event)?;
     let context = destination_context(view, tenant, &destination, requests)?;
     let explained = ExplainedDelivery {
         key,
@@ -115,23 +119,23 @@ fn details(
         delivery,
     };
     Ok(Some(GetDeadLetterResponse {
-        dead_letter: Some(self::letter(view, &letter)?),
-        event: Some(convert::event(&tenant.id, &event, bytes::Bytes::new())),
+        dead_letter: Some(self::dead_letter_to_proto(view, &dead_letter)?),
+        event: Some(convert::event_to_proto(&tenant.id, &event, bytes::Bytes::new())),
         payload_bytes: event.new.payload.plain_bytes,
-        story: Some(explain::delivery(
+        story: Some(explain::explain_delivery(
             &tenant.id,
             id.event,
             &explained,
             &context,
             explained.attempts.len(),
         )),
-        kept_until: convert::moment(letter.died.plus(tenant.retention.dead_letters())),
+        kept_until: convert::moment(dead_letter.died.plus(tenant.retention.dead_letters())),
         applied: String::new(),
         age: None,
     }))
 }
 
-fn with_names(
+fn cause_groups_to_proto(
     view: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
     groups: &[dead_letters::CauseTotal],
@@ -140,10 +144,10 @@ fn with_names(
     let mut causes = Vec::with_capacity(groups.len());
     for group in groups {
         if let std::collections::hash_map::Entry::Vacant(vacant) = names.entry(group.destination) {
-            let with_names = config::destination_by_number(view, partition, tenant, group.destination)?;
+            let destination = config::destination_by_number(view, partition, tenant, group.destination)?;
             vacant.insert(
-                with_names
-                    .map(|with_names| with_names.id.to_string())
+                destination
+                    .map(|destination| destination.id.to_string())
                     .unwrap_or_default(),
             );
         }
@@ -157,20 +161,20 @@ fn with_names(
 }
 
 /// Converts a dead letter to a message with public ids.
-pub(in crate::grpc) fn letter(
+pub(in crate::grpc) fn dead_letter_to_proto(
     view: &dyn StoreReader,
-    letter: &dead_letter::DeadLetter,
+    dead_letter: &dead_letter::DeadLetter,
 ) -> Result<DeadLetter, StoreError> {
-    let key = letter.delivery;
+    let key = dead_letter.delivery;
     let event_id = EventId {
         partition: key.partition,
         seq: key.seq,
     };
     let id = DeliveryId {
         event: event_id,
-        destination_index: letter.destination_index,
+        destination_index: dead_letter.destination_index,
     };
-    let event_type = match &letter.event_type {
+    let event_type = match &dead_letter.event_type {
         Some(details) => Some(details.clone()),
         // Old dead letters do not record the event type, so read it from the event.
         None => event::event(view, key.tenant, event_id)?.map(|event| event.new.event_type),
@@ -183,12 +187,12 @@ pub(in crate::grpc) fn letter(
         destination: destination
             .map(|destination| destination.id.to_string())
             .unwrap_or_default(),
-        died: convert::moment(letter.died),
-        run: letter.run.0,
-        reason: i32::from(convert::death(letter.reason)),
-        cause: i32::from(convert::cause(letter.cause)),
-        status: letter.status.map(u32::from),
-        detail: letter.detail.clone(),
-        attempts_made: letter.attempts_made,
+        died: convert::moment(dead_letter.died),
+        run: dead_letter.run.0,
+        reason: i32::from(convert::death_reason_to_proto(dead_letter.reason)),
+        cause: i32::from(convert::cause(dead_letter.cause)),
+        status: dead_letter.status.map(u32::from),
+        detail: dead_letter.detail.clone(),
+        attempts_made: dead_letter.attempts_made,
     })
 }

@@ -21,23 +21,23 @@ use tokio::time::Instant;
 
 use crate::convert;
 use crate::grpc::filter;
-use crate::operations::Operations;
-use crate::operations::dead_letters::NamedJob;
+use crate::operations::ApiOperations;
+use crate::operations::dead_letters::JobWithDestination;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::validator::FieldValidator;
 
 /// Starts a job.
 pub(in crate::grpc) async fn start(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: StartDeadLetterJobRequest,
     actor: Actor,
     deadline: Instant,
 ) -> Result<StartDeadLetterJobResponse, ApiError> {
-    let mut validator = Validator::default();
-    let request_id = validator.request_id(request.request_id.clone());
-    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-    let destination: Option<DestinationId> = validator.id("destination", &request.destination);
+    let mut validator = FieldValidator::default();
+    let request_id = validator.request_id_or_new(request.request_id.clone());
+    let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+    let destination: Option<DestinationId> = validator.parse_id("destination", &request.destination);
     let kind = match request.kind() {
         DeadLetterJobKind::Replay => Some(JobKind::Replay),
         DeadLetterJobKind::Discard => Some(JobKind::Discard),
@@ -49,8 +49,8 @@ pub(in crate::grpc) async fn start(
             None
         }
     };
-    let rate = rate_limit(&mut validator, request.rate_limit);
-    let cause = filter::cause(request.cause);
+    let rate = validate_rate_limit(&mut validator, request.rate_limit);
+    let cause = filter::parse_cause(request.cause);
     let ((tenant, destination), kind) = validator.finish(tenant.zip(destination).zip(kind))?;
     if request.retransform && kind != JobKind::Replay {
         return Err(ApiError::invalid("retransform", "applies only to replay jobs"));
@@ -58,7 +58,7 @@ pub(in crate::grpc) async fn start(
     if request.refilter && kind != JobKind::Replay {
         return Err(ApiError::invalid("refilter", "applies only to replay jobs"));
     }
-    let wish = StartJob {
+    let command = StartJob {
         tenant: tenant.clone(),
         kind,
         destination: Some(destination),
@@ -73,16 +73,16 @@ pub(in crate::grpc) async fn start(
         refilter: request.refilter,
         follow: false,
     };
-    let (job, token) = operations.start_job(wish, deadline).await?;
+    let (job, token) = operations.start_job(command, deadline).await?;
     Ok(StartDeadLetterJobResponse {
-        job: Some(message(&tenant, &job)),
+        job: Some(job_to_proto(&tenant, &job)),
         token: token.to_string(),
     })
 }
 
 /// Returns a job.
 pub(in crate::grpc) async fn get(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: GetDeadLetterJobRequest,
 ) -> Result<GetDeadLetterJobResponse, ApiError> {
     let tenant: TenantId = parse::id("tenant", &request.tenant)?;
@@ -90,69 +90,76 @@ pub(in crate::grpc) async fn get(
     let freshness = parse::freshness(request.consistency.as_ref())?;
     let query = move |view: &dyn StoreReader, tenant: &Tenant| {
         let job = jobs::job(view, Partition::for_tenant(&tenant.id), tenant.number, number)?;
-        job.map(|job| NamedJob::of(view, tenant, job)).transpose()
+        job.map(|job| JobWithDestination::resolve(view, tenant, job))
+            .transpose()
     };
-    let answered = operations.query_tenant(freshness, &tenant, query).await?;
-    let job = answered.value.ok_or(ApiError::NotFound {
+    let queried = operations.query_tenant(freshness, &tenant, query).await?;
+    let job = queried.value.ok_or(ApiError::NotFound {
         object_type: ObjectType::Job,
         id: request.job,
     })?;
     Ok(GetDeadLetterJobResponse {
-        job: Some(message(&tenant, &job)),
-        applied: answered.token.to_string(),
-        age: answered.age.and_then(convert::length),
+        job: Some(job_to_proto(&tenant, &job)),
+        applied: queried.token.to_string(),
+        age: queried.age.and_then(convert::length),
     })
 }
 
 /// Lists a tenant's jobs.
 pub(in crate::grpc) async fn list(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: ListDeadLetterJobsRequest,
 ) -> Result<ListDeadLetterJobsResponse, ApiError> {
     let tenant: TenantId = parse::id("tenant", &request.tenant)?;
     let freshness = parse::freshness(request.consistency.as_ref())?;
     let query = |view: &dyn StoreReader, tenant: &Tenant| {
         let jobs = jobs::list(view, Partition::for_tenant(&tenant.id), tenant.number)?;
-        let named = jobs.into_iter().map(|job| NamedJob::of(view, tenant, job));
+        let named = jobs
+            .into_iter()
+            .map(|job| JobWithDestination::resolve(view, tenant, job));
         named.collect::<Result<Vec<_>, StoreError>>()
     };
-    let answered = operations.query_tenant(freshness, &tenant, query).await?;
+    let queried = operations.query_tenant(freshness, &tenant, query).await?;
     Ok(ListDeadLetterJobsResponse {
-        jobs: answered.value.iter().map(|job| message(&tenant, job)).collect(),
-        applied: answered.token.to_string(),
-        age: answered.age.and_then(convert::length),
+        jobs: queried
+            .value
+            .iter()
+            .map(|job| job_to_proto(&tenant, job))
+            .collect(),
+        applied: queried.token.to_string(),
+        age: queried.age.and_then(convert::length),
     })
 }
 
 /// Cancels a job.
 pub(in crate::grpc) async fn cancel(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: CancelDeadLetterJobRequest,
     actor: Actor,
     deadline: Instant,
 ) -> Result<CancelDeadLetterJobResponse, ApiError> {
-    let mut validator = Validator::default();
-    let request_id = validator.request_id(request.request_id);
-    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-    let job: Option<JobId> = validator.id("job", &request.job);
+    let mut validator = FieldValidator::default();
+    let request_id = validator.request_id_or_new(request.request_id);
+    let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+    let job: Option<JobId> = validator.parse_id("job", &request.job);
     let (tenant, JobId(number)) = validator.finish(tenant.zip(job))?;
-    let wish = CancelJob {
+    let command = CancelJob {
         tenant: tenant.clone(),
         job: number,
         legacy_actor: String::new(),
         request_id,
         actor: Some(actor),
     };
-    let (job, token) = operations.cancel_job(wish, deadline).await?;
+    let (job, token) = operations.cancel_job(command, deadline).await?;
     Ok(CancelDeadLetterJobResponse {
-        job: Some(message(&tenant, &job)),
+        job: Some(job_to_proto(&tenant, &job)),
         token: token.to_string(),
     })
 }
 
 /// Pauses a job.
 pub(in crate::grpc) async fn pause(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: PauseDeadLetterJobRequest,
     actor: Actor,
     deadline: Instant,
@@ -172,7 +179,7 @@ pub(in crate::grpc) async fn pause(
 
 /// Resumes a job.
 pub(in crate::grpc) async fn resume(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: ResumeDeadLetterJobRequest,
     actor: Actor,
     deadline: Instant,
@@ -191,42 +198,42 @@ pub(in crate::grpc) async fn resume(
 }
 
 async fn set_state(
-    operations: &Operations,
+    operations: &ApiOperations,
     [tenant, job, request_id]: [String; 3],
-    wanted: DesiredState,
+    desired: DesiredState,
     actor: Actor,
     deadline: Instant,
 ) -> Result<(DeadLetterJob, String), ApiError> {
-    let mut validator = Validator::default();
-    let request_id = validator.request_id(request_id);
-    let tenant: Option<TenantId> = validator.id("tenant", &tenant);
-    let job: Option<JobId> = validator.id("job", &job);
+    let mut validator = FieldValidator::default();
+    let request_id = validator.request_id_or_new(request_id);
+    let tenant: Option<TenantId> = validator.parse_id("tenant", &tenant);
+    let job: Option<JobId> = validator.parse_id("job", &job);
     let (tenant, JobId(number)) = validator.finish(tenant.zip(job))?;
-    let wish = SetJobState {
+    let command = SetJobState {
         tenant: tenant.clone(),
         job: number,
-        desired: wanted,
+        desired,
         request_id,
         actor: Some(actor),
     };
-    let (job, token) = operations.set_job_state(wish, deadline).await?;
-    Ok((message(&tenant, &job), token.to_string()))
+    let (job, token) = operations.set_job_state(command, deadline).await?;
+    Ok((job_to_proto(&tenant, &job), token.to_string()))
 }
 
 /// Checks a job's limit on events per second. 0 means that the job has no limit of its own.
-pub(in crate::grpc) fn rate_limit(validator: &mut Validator, rate_limit: u32) -> u32 {
+pub(in crate::grpc) fn validate_rate_limit(validator: &mut FieldValidator, rate_limit: u32) -> u32 {
     if rate_limit > limits::JOB_RATE_MAX {
-        let why = format!(
+        let reason = format!(
             "must be at most {} events per second, got {rate_limit}",
             limits::JOB_RATE_MAX
         );
-        validator.reject("rate_limit", why);
+        validator.reject("rate_limit", reason);
     }
     rate_limit
 }
 
 /// Converts a job to a message.
-pub(in crate::grpc) fn message(tenant: &TenantId, named: &NamedJob) -> DeadLetterJob {
+pub(in crate::grpc) fn job_to_proto(tenant: &TenantId, named: &JobWithDestination) -> DeadLetterJob {
     let job = &named.job;
     let kind = match job.kind {
         JobKind::Replay => DeadLetterJobKind::Replay,
@@ -263,7 +270,7 @@ pub(in crate::grpc) fn message(tenant: &TenantId, named: &NamedJob) -> DeadLette
             .and_then(|window| convert::moment(window.until)),
         failed_only: job.window.is_some_and(|window| window.failed_only),
         rate_limit: job.rate,
-        present_destination: named.present_destination.clone(),
+        present_destination: named.current_destination.clone(),
         outcome: job.outcome.map(|outcome| v1::JobOutcome {
             delivered: outcome.delivered,
             failed: outcome.failed,
@@ -272,12 +279,12 @@ pub(in crate::grpc) fn message(tenant: &TenantId, named: &NamedJob) -> DeadLette
             cancelled: outcome.cancelled,
             untracked: outcome.untracked,
         }),
-        skipped: job.skipped.map(skipped),
+        skipped: job.skipped.map(skipped_counts_to_proto),
     }
 }
 
 /// Converts a backfill's counts of skipped events to the API's message type.
-pub(in crate::grpc) fn skipped(counts: SkipCounts) -> v1::BackfillSkipped {
+pub(in crate::grpc) fn skipped_counts_to_proto(counts: SkipCounts) -> v1::BackfillSkipped {
     v1::BackfillSkipped {
         already_routed: counts.already_routed,
         no_route: counts.no_route,

@@ -20,28 +20,28 @@ use pushrail_raft::state::view::Freshness;
 use tokio::time::{Instant, timeout};
 
 use crate::convert;
-use crate::grpc::dead_letters::jobs::{message, rate_limit, skipped};
-use crate::grpc::deliveries::replays::{no_destination, span};
+use crate::grpc::dead_letters::jobs::{job_to_proto, skipped_counts_to_proto, validate_rate_limit};
+use crate::grpc::deliveries::replays::{destination_not_found, validate_time_range};
 use crate::grpc::page::PageRequest;
-use crate::operations::Operations;
-use crate::operations::backfill::Search;
+use crate::operations::ApiOperations;
+use crate::operations::backfill::BackfillSearch;
 use crate::operations::error::ApiError;
 use crate::operations::parse;
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::validator::FieldValidator;
 
 /// How long one call counts events.
-const COUNT_WITHIN: Duration = Duration::from_millis(500);
+const COUNT_TIME_LIMIT: Duration = Duration::from_millis(500);
 
 /// Counts the events that a backfill would send and skip.
 pub(super) async fn count(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: CountBackfillRequest,
 ) -> Result<CountBackfillResponse, ApiError> {
-    let mut validator = Validator::default();
-    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-    let destination: Option<DestinationId> = validator.id("destination", &request.destination);
+    let mut validator = FieldValidator::default();
+    let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+    let destination: Option<DestinationId> = validator.parse_id("destination", &request.destination);
     let now = operations.replica().lease().state_now();
-    let span = span(
+    let span = validate_time_range(
         &mut validator,
         request.since.as_ref(),
         request.until.as_ref(),
@@ -54,72 +54,77 @@ pub(super) async fn count(
         consistency: None,
         ..request.clone()
     };
-    let page = PageRequest::of(0, &request.page_token, "backfill", &filter)?;
+    let page = PageRequest::parse_for_message(0, &request.page_token, "backfill", &filter)?;
     // The page token carries the end of the time range, so that all pages of one count use the same end.
     let (until, from) = match &page.after {
-        Some(token) => decode(token).ok_or(ApiError::PageToken)?,
+        Some(token) => decode_cursor(token).ok_or(ApiError::PageToken)?,
         None => (until.min(now), EventSeq::ZERO),
     };
-    let query = move |view: &dyn StoreReader, tenant: &Tenant| window(view, tenant, &id, (since, until));
-    let answered = operations.query_tenant(freshness, &tenant, query).await?;
-    let (number, window) = answered
+    let query =
+        move |view: &dyn StoreReader, tenant: &Tenant| resolve_window(view, tenant, &id, (since, until));
+    let queried = operations.query_tenant(freshness, &tenant, query).await?;
+    let (number, window) = queried
         .value
-        .ok_or_else(|| no_destination(&request.destination))?;
-    let search = Search::counting(number, (window.first.max(from), window.end), COUNT_WITHIN);
+        .ok_or_else(|| destination_not_found(&request.destination))?;
+    let search = BackfillSearch::for_count(number, (window.first.max(from), window.end), COUNT_TIME_LIMIT);
     let found = operations.count_backfill(&tenant, search).await?;
     let failed = found
         .events
         .iter()
         .filter(|event| event.filter_error.is_some())
         .count();
-    let next = (!found.last).then(|| encode(until, found.next));
+    let next = (!found.last).then(|| encode_cursor(until, found.next));
     Ok(CountBackfillResponse {
         to_send: (found.events.len() - failed) as u64,
         filter_failed: failed as u64,
-        skipped: Some(skipped(found.skipped)),
-        next_page_token: page.next(next.as_deref()),
-        applied: answered.token.to_string(),
-        age: answered.age.and_then(convert::length),
+        skipped: Some(skipped_counts_to_proto(found.skipped)),
+        next_page_token: page.next_token(next.as_deref()),
+        applied: queried.token.to_string(),
+        age: queried.age.and_then(convert::length),
     })
 }
 
 /// Starts a backfill.
 pub(super) async fn start(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: BackfillDeliveriesRequest,
     actor: Actor,
     deadline: Instant,
 ) -> Result<BackfillDeliveriesResponse, ApiError> {
-    let mut validator = Validator::default();
-    let request_id = validator.request_id(request.request_id);
-    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-    let destination: Option<DestinationId> = validator.id("destination", &request.destination);
+    let mut validator = FieldValidator::default();
+    let request_id = validator.request_id_or_new(request.request_id);
+    let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+    let destination: Option<DestinationId> = validator.parse_id("destination", &request.destination);
     let now = operations.replica().lease().state_now();
-    let span = span(
+    let span = validate_time_range(
         &mut validator,
         request.since.as_ref(),
         request.until.as_ref(),
         now,
     );
-    let rate = match rate_limit(&mut validator, request.rate_limit) {
+    let rate = match validate_rate_limit(&mut validator, request.rate_limit) {
         0 => limits::REPLAY_RATE_DEFAULT,
         rate => rate,
     };
     let ((tenant, id), span) = validator.finish(tenant.zip(destination).zip(span))?;
-    let wanted = id.clone();
-    let query = move |view: &dyn StoreReader, tenant: &Tenant| window(view, tenant, &wanted, span);
+    let destination_id = id.clone();
+    let query =
+        move |view: &dyn StoreReader, tenant: &Tenant| resolve_window(view, tenant, &destination_id, span);
     // Read linearizably, so that the backfill includes every event that was acknowledged before this call.
-    let found = operations.query_tenant_by(Freshness::Linearizable, deadline, &tenant, query);
-    let (number, window) = found.await?.value.ok_or_else(|| no_destination(id.as_str()))?;
+    let found = operations.query_tenant_until(Freshness::Linearizable, deadline, &tenant, query);
+    let (number, window) = found
+        .await?
+        .value
+        .ok_or_else(|| destination_not_found(id.as_str()))?;
     // The total is only for showing progress, so the job starts without it if counting takes too long.
-    let search = Search::counting(number, (window.first, window.end), COUNT_WITHIN);
+    let search = BackfillSearch::for_count(number, (window.first, window.end), COUNT_TIME_LIMIT);
     let counted = timeout(
-        2 * COUNT_WITHIN,
+        2 * COUNT_TIME_LIMIT,
         Box::pin(operations.count_backfill(&tenant, search)),
     )
     .await;
     let counted = counted.ok().and_then(Result::ok).filter(|found| found.last);
-    let wish = StartJob {
+    let command = StartJob {
         tenant: tenant.clone(),
         kind: JobKind::Backfill,
         destination: Some(id),
@@ -134,15 +139,15 @@ pub(super) async fn start(
         refilter: false,
         follow: true,
     };
-    let (job, token) = operations.start_job(wish, deadline).await?;
+    let (job, token) = operations.start_job(command, deadline).await?;
     Ok(BackfillDeliveriesResponse {
-        job: Some(message(&tenant, &job)),
+        job: Some(job_to_proto(&tenant, &job)),
         token: token.to_string(),
     })
 }
 
 /// Returns a destination's number and the log positions of a time range, or `None` if there is no such destination.
-fn window(
+fn resolve_window(
     view: &dyn StoreReader,
     tenant: &Tenant,
     id: &DestinationId,
@@ -151,18 +156,18 @@ fn window(
     let Some(destination) = config::destination(view, tenant, id)? else {
         return Ok(None);
     };
-    let wanted = ReplaySelection {
+    let filter = ReplaySelection {
         since,
         until,
         failed_only: false,
         include_cancelled: false,
         include_excluded: false,
     };
-    let window = replays::resolve_window(view, (Partition::for_tenant(&tenant.id), tenant.number), wanted)?;
+    let window = replays::resolve_window(view, (Partition::for_tenant(&tenant.id), tenant.number), filter)?;
     Ok(Some((destination.number, window)))
 }
 
-fn encode(until: Timestamp, next: EventSeq) -> Vec<u8> {
+fn encode_cursor(until: Timestamp, next: EventSeq) -> Vec<u8> {
     [
         until.0.to_be_bytes().as_slice(),
         &next.index.to_be_bytes(),
@@ -171,7 +176,7 @@ fn encode(until: Timestamp, next: EventSeq) -> Vec<u8> {
     .concat()
 }
 
-fn decode(token: &[u8]) -> Option<(Timestamp, EventSeq)> {
+fn decode_cursor(token: &[u8]) -> Option<(Timestamp, EventSeq)> {
     let (until, rest) = token.split_first_chunk::<8>()?;
     let (index, position) = rest.split_first_chunk::<8>()?;
     let next = EventSeq {

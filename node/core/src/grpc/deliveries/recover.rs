@@ -15,23 +15,23 @@ use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
-use crate::grpc::dead_letters::jobs::{message, rate_limit};
-use crate::grpc::deliveries::replays::no_destination;
-use crate::operations::Operations;
-use crate::operations::error::{ApiError, applied_but};
-use crate::operations::settings::validator::Validator;
+use crate::grpc::dead_letters::jobs::{job_to_proto, validate_rate_limit};
+use crate::grpc::deliveries::replays::destination_not_found;
+use crate::operations::ApiOperations;
+use crate::operations::error::{ApiError, read_back_error};
+use crate::operations::settings::validator::FieldValidator;
 
 pub(super) async fn start(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: RecoverDeliveriesRequest,
     actor: Actor,
     deadline: Instant,
 ) -> Result<RecoverDeliveriesResponse, ApiError> {
-    let mut validator = Validator::default();
-    let request_id = validator.request_id(request.request_id);
-    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-    let destination: Option<DestinationId> = validator.id("destination", &request.destination);
-    let rate = rate_limit(&mut validator, request.rate_limit);
+    let mut validator = FieldValidator::default();
+    let request_id = validator.request_id_or_new(request.request_id);
+    let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+    let destination: Option<DestinationId> = validator.parse_id("destination", &request.destination);
+    let rate = validate_rate_limit(&mut validator, request.rate_limit);
     let (tenant, id) = validator.finish(tenant.zip(destination))?;
 
     let later = operations
@@ -39,9 +39,9 @@ pub(super) async fn start(
         .lease()
         .state_now()
         .plus(limits::RECOVERY_DUE_WITHIN);
-    let wanted = id.clone();
+    let destination_id = id.clone();
     let query = move |view: &dyn StoreReader, tenant: &Tenant| {
-        let Some(destination) = config::destination(view, tenant, &wanted)? else {
+        let Some(destination) = config::destination(view, tenant, &destination_id)? else {
             return Ok(None);
         };
         let queue = QueueKey {
@@ -52,15 +52,18 @@ pub(super) async fn start(
         let waiting = replays::count_waiting(view, queue, later, limits::COUNT_READS_MAX)?;
         Ok(Some((destination, waiting)))
     };
-    let found = operations.query_tenant_by(Freshness::Linearizable, deadline, &tenant, query);
-    let (destination, waiting) = found.await?.value.ok_or_else(|| no_destination(id.as_str()))?;
+    let found = operations.query_tenant_until(Freshness::Linearizable, deadline, &tenant, query);
+    let (destination, waiting) = found
+        .await?
+        .value
+        .ok_or_else(|| destination_not_found(id.as_str()))?;
     if destination.state == DestinationState::Paused && !request.resume {
-        let why =
+        let reason =
             "must be true because the destination is paused, and nothing can be sent until it is resumed";
-        return Err(ApiError::invalid("resume", why));
+        return Err(ApiError::invalid("resume", reason));
     }
 
-    let wish = StartJob {
+    let command = StartJob {
         tenant: tenant.clone(),
         kind: JobKind::Recover,
         destination: Some(id.clone()),
@@ -77,7 +80,7 @@ pub(super) async fn start(
     };
     // Order: start the job before resuming the destination. If the job is rejected, nothing has changed. The job's
     // outcome also includes the deliveries that are sent as soon as the destination is resumed.
-    let (job, mut token) = operations.start_job(wish, deadline).await?;
+    let (job, mut token) = operations.start_job(command, deadline).await?;
     // A repeated request must not resume a destination that was paused or disabled after the job started.
     let was_held = destination
         .held_since
@@ -85,12 +88,13 @@ pub(super) async fn start(
     let mut resumed = false;
     if destination.state.is_on_hold() && was_held {
         let (tenant, active) = (tenant.as_str(), DesiredState::Active);
-        let resuming = operations.set_state(tenant, id.as_str(), active, request_id, actor, deadline);
-        token = resuming.await.map_err(applied_but)?.1;
+        let resuming =
+            operations.set_destination_state(tenant, id.as_str(), active, request_id, actor, deadline);
+        token = resuming.await.map_err(read_back_error)?.1;
         resumed = true;
     }
     Ok(RecoverDeliveriesResponse {
-        job: Some(message(&tenant, &job)),
+        job: Some(job_to_proto(&tenant, &job)),
         resumed,
         token: token.to_string(),
     })

@@ -22,34 +22,34 @@ use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::convert;
-use crate::grpc::dead_letters::count::parts;
-use crate::grpc::dead_letters::jobs::{message, rate_limit};
+use crate::grpc::dead_letters::count::validate_parts;
+use crate::grpc::dead_letters::jobs::{job_to_proto, validate_rate_limit};
 use crate::grpc::filter;
 use crate::grpc::page::PageRequest;
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::validator::FieldValidator;
 
 /// Counts the deliveries that a replay would send.
 pub(super) async fn count(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: CountReplayRequest,
 ) -> Result<CountReplayResponse, ApiError> {
-    let mut validator = Validator::default();
-    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+    let mut validator = FieldValidator::default();
+    let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
     let now = operations.replica().lease().state_now();
-    let span = span(
+    let span = validate_time_range(
         &mut validator,
         request.since.as_ref(),
         request.until.as_ref(),
         now,
     );
-    let parts = parts(&mut validator, request.parts);
+    let parts = validate_parts(&mut validator, request.parts);
     let (tenant, (since, until)) = validator.finish(tenant.zip(span))?;
-    let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
+    let destination: Option<DestinationId> = filter::parse_optional_id("destination", &request.destination)?;
     let freshness = parse::freshness(request.consistency.as_ref())?;
-    let page_request = PageRequest::of(
+    let page_request = PageRequest::parse_for_message(
         0,
         &request.page_token,
         "replay",
@@ -65,7 +65,7 @@ pub(super) async fn count(
         Some(None) => return Err(ApiError::PageToken),
         None => (until.min(now), None),
     };
-    let wanted = ReplaySelection {
+    let filter = ReplaySelection {
         since,
         until,
         failed_only: request.failed_only,
@@ -73,53 +73,53 @@ pub(super) async fn count(
         include_excluded: request.refilter && !request.failed_only,
     };
     let query = move |view: &dyn StoreReader, tenant: &Tenant| {
-        let of = (Partition::for_tenant(&tenant.id), tenant.number);
-        let Some(number) = number(view, tenant, destination.as_ref())? else {
+        let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
+        let Some(number) = find_destination_number(view, tenant, destination.as_ref())? else {
             return Ok(None);
         };
         let reads = limits::COUNT_READS_MAX;
-        replays::count_deliveries(view, of, number, wanted, parts, after.as_deref(), reads).map(Some)
+        replays::count_deliveries(view, tenant_key, number, filter, parts, after.as_deref(), reads).map(Some)
     };
-    let answered = operations.query_tenant(freshness, &tenant, query).await?;
-    let counted = answered
+    let queried = operations.query_tenant(freshness, &tenant, query).await?;
+    let counted = queried
         .value
-        .ok_or_else(|| no_destination(&request.destination))?;
+        .ok_or_else(|| destination_not_found(&request.destination))?;
     let next = counted
         .next
         .map(|after| [until.0.to_be_bytes().as_slice(), &after].concat());
     Ok(CountReplayResponse {
-        parts: counted.parts.iter().map(part).collect(),
+        parts: counted.parts.iter().map(part_to_proto).collect(),
         until: convert::moment(until),
-        next_page_token: page_request.next(next.as_deref()),
-        applied: answered.token.to_string(),
-        age: answered.age.and_then(convert::length),
+        next_page_token: page_request.next_token(next.as_deref()),
+        applied: queried.token.to_string(),
+        age: queried.age.and_then(convert::length),
     })
 }
 
 /// Starts a job that replays a time range.
 pub(super) async fn start(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: ReplayDeliveriesRequest,
     actor: Actor,
     deadline: Instant,
 ) -> Result<ReplayDeliveriesResponse, ApiError> {
-    let mut validator = Validator::default();
-    let request_id = validator.request_id(request.request_id);
-    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+    let mut validator = FieldValidator::default();
+    let request_id = validator.request_id_or_new(request.request_id);
+    let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
     let now = operations.replica().lease().state_now();
-    let span = span(
+    let span = validate_time_range(
         &mut validator,
         request.since.as_ref(),
         request.until.as_ref(),
         now,
     );
-    let rate = match rate_limit(&mut validator, request.rate_limit) {
+    let rate = match validate_rate_limit(&mut validator, request.rate_limit) {
         0 => limits::REPLAY_RATE_DEFAULT,
         rate => rate,
     };
     let (tenant, (since, until)) = validator.finish(tenant.zip(span))?;
-    let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
-    let wanted = ReplaySelection {
+    let destination: Option<DestinationId> = filter::parse_optional_id("destination", &request.destination)?;
+    let filter = ReplaySelection {
         since,
         until,
         failed_only: request.failed_only,
@@ -128,14 +128,15 @@ pub(super) async fn start(
     };
     let (window, total) = {
         let destination = destination.clone();
-        let query =
-            move |view: &dyn StoreReader, tenant: &Tenant| window(view, tenant, destination.as_ref(), wanted);
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| {
+            resolve_window(view, tenant, destination.as_ref(), filter)
+        };
         // Read linearizably, so that the replay includes every event that was acknowledged before this call.
-        let found = operations.query_tenant_by(Freshness::Linearizable, deadline, &tenant, query);
+        let found = operations.query_tenant_until(Freshness::Linearizable, deadline, &tenant, query);
         let found = found.await?.value;
-        found.ok_or_else(|| no_destination(&request.destination))?
+        found.ok_or_else(|| destination_not_found(&request.destination))?
     };
-    let wish = StartJob {
+    let command = StartJob {
         tenant: tenant.clone(),
         kind: JobKind::Replay,
         destination,
@@ -150,33 +151,34 @@ pub(super) async fn start(
         total,
         follow: false,
     };
-    let (job, token) = operations.start_job(wish, deadline).await?;
+    let (job, token) = operations.start_job(command, deadline).await?;
     Ok(ReplayDeliveriesResponse {
-        job: Some(message(&tenant, &job)),
+        job: Some(job_to_proto(&tenant, &job)),
         token: token.to_string(),
     })
 }
 
 /// Starts a job that immediately retries all of a destination's deliveries that are waiting for a retry.
 pub(super) async fn retry_all(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: RetryAllDeliveriesRequest,
     actor: Actor,
     deadline: Instant,
 ) -> Result<RetryAllDeliveriesResponse, ApiError> {
-    let mut validator = Validator::default();
-    let request_id = validator.request_id(request.request_id);
-    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-    let destination: Option<DestinationId> = validator.id("destination", &request.destination);
-    let rate = rate_limit(&mut validator, request.rate_limit);
+    let mut validator = FieldValidator::default();
+    let request_id = validator.request_id_or_new(request.request_id);
+    let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+    let destination: Option<DestinationId> = validator.parse_id("destination", &request.destination);
+    let rate = validate_rate_limit(&mut validator, request.rate_limit);
     let (tenant, destination) = validator.finish(tenant.zip(destination))?;
     let total = {
         let destination = destination.clone();
-        let query = move |view: &dyn StoreReader, tenant: &Tenant| waiting(view, tenant, &destination);
-        let found = operations.query_tenant_by(Freshness::Local, deadline, &tenant, query);
+        let query =
+            move |view: &dyn StoreReader, tenant: &Tenant| count_awaiting_retry(view, tenant, &destination);
+        let found = operations.query_tenant_until(Freshness::Local, deadline, &tenant, query);
         found.await?.value
     };
-    let wish = StartJob {
+    let command = StartJob {
         tenant: tenant.clone(),
         kind: JobKind::Retry,
         destination: Some(destination),
@@ -191,25 +193,25 @@ pub(super) async fn retry_all(
         refilter: false,
         follow: false,
     };
-    let (job, token) = operations.start_job(wish, deadline).await?;
+    let (job, token) = operations.start_job(command, deadline).await?;
     Ok(RetryAllDeliveriesResponse {
-        job: Some(message(&tenant, &job)),
+        job: Some(job_to_proto(&tenant, &job)),
         token: token.to_string(),
     })
 }
 
 /// Validates a time range. Its start is required, and its end is optional.
-pub(super) fn span(
-    validator: &mut Validator,
+pub(super) fn validate_time_range(
+    validator: &mut FieldValidator,
     since: Option<&prost_types::Timestamp>,
     until: Option<&prost_types::Timestamp>,
     now: Timestamp,
 ) -> Option<(Timestamp, Timestamp)> {
-    let Some(given) = since else {
+    let Some(requested_since) = since else {
         validator.reject("since", "required: specify the start of the time range");
         return None;
     };
-    let (since, until) = filter::span(Some(given), until);
+    let (since, until) = filter::parse_time_range(Some(requested_since), until);
     if since >= until {
         validator.reject("until", "must be later than `since`");
         return None;
@@ -227,7 +229,7 @@ pub(super) fn span(
     clippy::option_option,
     reason = "an unspecified destination differs from one that does not exist"
 )]
-fn number(
+fn find_destination_number(
     view: &dyn StoreReader,
     tenant: &Tenant,
     destination: Option<&DestinationId>,
@@ -239,7 +241,7 @@ fn number(
     Ok(found.map(|found| Some(found.number)))
 }
 
-pub(super) fn no_destination(id: &str) -> ApiError {
+pub(super) fn destination_not_found(id: &str) -> ApiError {
     ApiError::NotFound {
         object_type: ObjectType::Destination,
         id: id.to_owned(),
@@ -250,25 +252,30 @@ type WindowAndTotal = (JobWindow, Option<u64>);
 
 /// Returns the log positions at which a time range starts and ends. Also returns the number of deliveries in the range,
 /// unless there are too many to count at once.
-fn window(
+fn resolve_window(
     view: &dyn StoreReader,
     tenant: &Tenant,
     destination: Option<&DestinationId>,
-    wanted: ReplaySelection,
+    filter: ReplaySelection,
 ) -> Result<Option<WindowAndTotal>, StoreError> {
-    let of = (Partition::for_tenant(&tenant.id), tenant.number);
-    let Some(number) = number(view, tenant, destination)? else {
+    let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
+    let Some(number) = find_destination_number(view, tenant, destination)? else {
         return Ok(None);
     };
-    let window = replays::resolve_window(view, of, wanted)?;
-    let counted = replays::count_deliveries(view, of, number, wanted, 1, None, limits::COUNT_READS_MAX)?;
+    let window = replays::resolve_window(view, tenant_key, filter)?;
+    let counted =
+        replays::count_deliveries(view, tenant_key, number, filter, 1, None, limits::COUNT_READS_MAX)?;
     let total = counted.parts.iter().map(|part| part.counts.to_replay).sum();
     Ok(Some((window, counted.next.is_none().then_some(total))))
 }
 
 /// Counts the deliveries that are waiting for a retry. Returns `None` if this node does not know the destination, or if
 /// there are too many to count.
-fn waiting(view: &dyn StoreReader, tenant: &Tenant, id: &DestinationId) -> Result<Option<u64>, StoreError> {
+fn count_awaiting_retry(
+    view: &dyn StoreReader,
+    tenant: &Tenant,
+    id: &DestinationId,
+) -> Result<Option<u64>, StoreError> {
     let Some(destination) = config::destination(view, tenant, id)? else {
         return Ok(None);
     };
@@ -280,7 +287,7 @@ fn waiting(view: &dyn StoreReader, tenant: &Tenant, id: &DestinationId) -> Resul
     replays::count_waiting(view, queue, query::clock(view)?, limits::COUNT_READS_MAX)
 }
 
-fn part(part: &IntervalCounts) -> ReplayPart {
+fn part_to_proto(part: &IntervalCounts) -> ReplayPart {
     let counts = part.counts;
     ReplayPart {
         start: convert::moment(part.start),

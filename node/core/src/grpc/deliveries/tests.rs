@@ -7,63 +7,63 @@ use pushrail_machine::store::{KeyRange, RowVisitor, Table};
 use pushrail_model::time::Span;
 
 use super::*;
-use crate::grpc::test_state::State;
+use crate::grpc::test_state::TestState;
 
 /// Wraps a state, and counts the scans of its events table.
-struct Counting<'a> {
+struct ScanCountingStore<'a> {
     state: &'a dyn StoreReader,
-    looks: Cell<usize>,
+    scans: Cell<usize>,
 }
 
-impl StoreReader for Counting<'_> {
+impl StoreReader for ScanCountingStore<'_> {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.state.get(table, key)
     }
 
-    fn scan(&self, table: Table, range: KeyRange, visit: &mut RowVisitor<'_>) -> Result<(), StoreError> {
+    fn scan(&self, table: Table, range: KeyRange, request: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         if table == Table::Events {
-            self.looks.set(self.looks.get() + 1);
+            self.scans.set(self.scans.get() + 1);
         }
-        self.state.scan(table, range, visit)
+        self.state.scan(table, range, request)
     }
 }
 
 #[test]
-fn a_page_finds_its_span_of_time_once_however_many_rows_it_has() {
-    let mut state = State::new();
-    let begun = state.time;
+fn page_resolves_time_range_once() {
+    let mut state = TestState::new();
+    let started_at = state.time;
     for _ in 0..300 {
         state.publish("order.paid");
     }
     let tenant = state.tenant();
-    let second = |number: u64| begun.plus(Span::from_secs(number));
+    let second = |number: u64| started_at.plus(Span::from_secs(number));
     let between = deliveries::DeliveryFilter {
         since: second(21),
         until: second(271),
         ..deliveries::DeliveryFilter::default()
     };
-    let looked = |rows: usize| {
-        let view = Counting {
+    let count_scans = |rows: usize| {
+        let view = ScanCountingStore {
             state: &state.store,
-            looks: Cell::new(0),
+            scans: Cell::new(0),
         };
-        let page = page(&view, &tenant, &between, Direction::Descending, rows, None).unwrap();
+        let page = read_deliveries_page(&view, &tenant, &between, Direction::Descending, rows, None).unwrap();
         assert_eq!(page.rows.len(), rows);
-        view.looks.get()
+        view.scans.get()
     };
 
-    assert_eq!(looked(250), looked(1));
+    assert_eq!(count_scans(250), count_scans(1));
 }
 
 #[test]
-fn a_token_of_another_filter_is_refused_and_of_another_size_is_not() {
+fn page_token_binds_filter_but_not_size() {
     let mut request = ListDeliveriesRequest {
         tenant: "acme".to_owned(),
         event_type: "order.paid".to_owned(),
         ..ListDeliveriesRequest::default()
     };
-    request.page_token = page_request(&request).unwrap().next(Some(b"here"));
-    let same = page_request(&ListDeliveriesRequest {
+    request.page_token = parse_page_request(&request).unwrap().next_token(Some(b"here"));
+    let same = parse_page_request(&ListDeliveriesRequest {
         page_size: 7,
         consistency: Some(v1::Consistency::default()),
         ..request.clone()
@@ -76,6 +76,6 @@ fn a_token_of_another_filter_is_refused_and_of_another_size_is_not() {
 
     assert_eq!(same.unwrap().after.as_deref(), Some(&b"here"[..]));
     for other in others {
-        assert_eq!(page_request(&other), Err(ApiError::PageToken));
+        assert_eq!(parse_page_request(&other), Err(ApiError::PageToken));
     }
 }

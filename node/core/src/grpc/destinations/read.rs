@@ -16,20 +16,20 @@ use pushrail_model::time::Timestamp;
 use pushrail_raft::state::view::QueryResult;
 
 use crate::convert;
-use crate::grpc::destinations::Destinations;
+use crate::grpc::destinations::DestinationsService;
 use crate::grpc::kinds;
-use crate::grpc::page::{PageRequest, fit_page};
+use crate::grpc::page::{PageRequest, truncate_page};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
 
 /// The matching destinations and, if there may be more, the position of the last one that was read.
-type Found = (Vec<(Vec<u8>, Destination)>, Option<Vec<u8>>);
+type DestinationsPage = (Vec<(Vec<u8>, Destination)>, Option<Vec<u8>>);
 
 /// A destination with its tenant's partition and number.
-type OfTenant<'d> = (Partition, TenantNo, &'d destination::Destination);
+type TenantDestination<'d> = (Partition, TenantNo, &'d destination::Destination);
 
-impl Destinations {
-    pub(super) async fn find(
+impl DestinationsService {
+    pub(super) async fn find_destination(
         &self,
         request: GetDestinationRequest,
     ) -> Result<GetDestinationResponse, ApiError> {
@@ -40,11 +40,11 @@ impl Destinations {
         let query =
             move |view: &dyn StoreReader, tenant: &Tenant| match config::destination(view, tenant, &id)? {
                 Some(destination) => {
-                    let found = message(view, tenant, &destination, now)?;
-                    let of = (Partition::for_tenant(&tenant.id), tenant.number);
+                    let found = destination_to_proto(view, tenant, &destination, now)?;
+                    let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
                     let probing = attempts::has_only_transient_failures(
                         view,
-                        of,
+                        tenant_key,
                         destination.number,
                         FAILURES_MAX,
                         FAILING_FOR,
@@ -53,16 +53,16 @@ impl Destinations {
                 }
                 None => Ok(None),
             };
-        let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
-        let destination = answered.value.ok_or(ApiError::NotFound {
+        let queried = self.operations.query_tenant(freshness, &tenant, query).await?;
+        let destination = queried.value.ok_or(ApiError::NotFound {
             object_type: ObjectType::Destination,
             id: request.destination,
         })?;
         Ok(GetDestinationResponse {
-            rules: kinds::rules_of(&destination),
+            rules: kinds::response_rules(&destination),
             destination: Some(destination),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 
@@ -76,33 +76,37 @@ impl Destinations {
             consistency: None,
             ..request.clone()
         };
-        let page_request = PageRequest::of(request.page_size, &request.page_token, "destinations", &filter)?;
-        let answered = match request.tenant.as_str() {
-            "" => self.of_all(&request, &filter, &page_request).await?,
-            _ => self.of_tenant(&request, &filter, &page_request).await?,
+        let page_request =
+            PageRequest::parse_for_message(request.page_size, &request.page_token, "destinations", &filter)?;
+        let queried = match request.tenant.as_str() {
+            "" => {
+                self.list_for_all_tenants(&request, &filter, &page_request)
+                    .await?
+            }
+            _ => self.list_for_tenant(&request, &filter, &page_request).await?,
         };
-        let (found, end) = answered.value;
-        let (rows, more) = fit_page(found, page_request.rows, |(_, row)| {
+        let (found, end) = queried.value;
+        let (rows, more) = truncate_page(found, page_request.rows, |(_, row)| {
             prost::Message::encoded_len(row)
         });
-        let last = rows.last().map(|(place, _)| place.clone()).filter(|_| more);
+        let last = rows.last().map(|(cursor, _)| cursor.clone()).filter(|_| more);
         Ok(ListDestinationsResponse {
-            next_page_token: page_request.next(last.or(end).as_deref()),
+            next_page_token: page_request.next_token(last.or(end).as_deref()),
             destinations: rows.into_iter().map(|(_, row)| row).collect(),
-            applied: answered.token.to_string(),
-            age: answered.age.and_then(convert::length),
+            applied: queried.token.to_string(),
+            age: queried.age.and_then(convert::length),
         })
     }
 
-    async fn of_tenant(
+    async fn list_for_tenant(
         &self,
         request: &ListDestinationsRequest,
         filter: &ListDestinationsRequest,
         page_request: &PageRequest,
-    ) -> Result<QueryResult<Found>, ApiError> {
+    ) -> Result<QueryResult<DestinationsPage>, ApiError> {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let after: Option<DestinationId> = match page_request.after_text()? {
+        let after: Option<DestinationId> = match page_request.cursor_as_str()? {
             Some(text) => Some(text.parse().map_err(|_| ApiError::PageToken)?),
             None => None,
         };
@@ -116,23 +120,25 @@ impl Destinations {
             let end = read.last().filter(|_| read.len() == reads);
             let end = end.map(|last| last.id.as_str().as_bytes().to_vec());
             let partition = Partition::for_tenant(&tenant.id);
-            let read = read.iter().map(|one| (partition, tenant.number, one));
+            let read = read
+                .iter()
+                .map(|destination| (partition, tenant.number, destination));
             let mut found = Vec::new();
-            for (_, _, one) in wanted(view, &filter, read, now)?.into_iter().take(rows + 1) {
-                let row = message(view, tenant, one, now)?;
-                found.push((one.id.as_str().as_bytes().to_vec(), row));
+            for (_, _, destination) in apply_filter(view, &filter, read, now)?.into_iter().take(rows + 1) {
+                let row = destination_to_proto(view, tenant, destination, now)?;
+                found.push((destination.id.as_str().as_bytes().to_vec(), row));
             }
             Ok((found, end))
         };
         self.operations.query_tenant(freshness, &tenant, query).await
     }
 
-    async fn of_all(
+    async fn list_for_all_tenants(
         &self,
         request: &ListDestinationsRequest,
         filter: &ListDestinationsRequest,
         page_request: &PageRequest,
-    ) -> Result<QueryResult<Found>, ApiError> {
+    ) -> Result<QueryResult<DestinationsPage>, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let (rows, filter, after) = (page_request.rows, filter.clone(), page_request.after.clone());
         let now = self.operations.replica().lease().state_now();
@@ -144,8 +150,8 @@ impl Destinations {
             let mut owner: Option<(Partition, Tenant)> = None;
             let read = read
                 .iter()
-                .map(|(partition, number, one)| (*partition, *number, one));
-            for (partition, number, one) in wanted(view, &filter, read, now)? {
+                .map(|(partition, number, destination)| (*partition, *number, destination));
+            for (partition, number, destination) in apply_filter(view, &filter, read, now)? {
                 // Destinations are sorted by tenant, so the previous destination's tenant can usually be reused.
                 let same = owner
                     .take()
@@ -157,9 +163,9 @@ impl Destinations {
                         None => continue,
                     },
                 };
-                let row = message(view, &tenant, one, now)?;
+                let row = destination_to_proto(view, &tenant, destination, now)?;
                 owner = Some((partition, tenant));
-                found.push((config::destination_cursor(partition, number, one), row));
+                found.push((config::destination_cursor(partition, number, destination), row));
                 if found.len() > rows {
                     break;
                 }
@@ -172,28 +178,30 @@ impl Destinations {
 
 /// Returns the destinations that match the filter. Filtering by health is cheap, because most destinations are healthy,
 /// and for those only the counters are read.
-fn wanted<'d>(
+fn apply_filter<'d>(
     view: &dyn StoreReader,
     filter: &ListDestinationsRequest,
-    destinations: impl Iterator<Item = OfTenant<'d>>,
+    destinations: impl Iterator<Item = TenantDestination<'d>>,
     now: Timestamp,
-) -> Result<Vec<OfTenant<'d>>, StoreError> {
-    let fitting = destinations.filter(|(_, _, one)| convert::destination::fits(filter, one));
-    let fitting: Vec<_> = fitting.collect();
+) -> Result<Vec<TenantDestination<'d>>, StoreError> {
+    let matching =
+        destinations.filter(|(_, _, destination)| convert::destination::matches_filter(filter, destination));
+    let matching: Vec<_> = matching.collect();
     if filter.health.is_empty() {
-        return Ok(fitting);
+        return Ok(matching);
     }
-    let health = health::evaluate_all(view, &fitting, now)?;
-    let wanted = fitting
-        .into_iter()
-        .zip(health)
-        .filter(|(_, health)| filter.health.contains(&convert::health::status(*health).into()));
-    Ok(wanted.map(|(one, _)| one).collect())
+    let health = health::evaluate_all(view, &matching, now)?;
+    let selected = matching.into_iter().zip(health).filter(|(_, health)| {
+        filter
+            .health
+            .contains(&convert::health::status_to_proto(*health).into())
+    });
+    Ok(selected.map(|(destination, _)| destination).collect())
 }
 
 /// Converts a destination to its API message, adding its counters, owner and health. `now` must be the current time as
 /// estimated from the lease, because the state's clock advances only with writes.
-pub(super) fn message(
+pub(super) fn destination_to_proto(
     view: &dyn StoreReader,
     tenant: &Tenant,
     destination: &destination::Destination,
@@ -202,12 +210,13 @@ pub(super) fn message(
     let partition = Partition::for_tenant(&tenant.id);
     let counts = counts::for_destination(view, partition, tenant.number, destination.number)?;
     let owner = assignment::for_shard(view, destination.shard)?.map(|ownership| ownership.owner);
-    let signs = health::read_inputs(view, partition, tenant.number, destination, now.max(clock(view)?))?;
-    Ok(convert::destination::message(
+    let health_inputs =
+        health::read_inputs(view, partition, tenant.number, destination, now.max(clock(view)?))?;
+    Ok(convert::destination::to_proto(
         &tenant.id,
         destination,
         counts,
         owner,
-        Some(convert::health::message(&signs, &destination.state)),
+        Some(convert::health::to_proto(&health_inputs, &destination.state)),
     ))
 }

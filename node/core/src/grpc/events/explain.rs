@@ -23,7 +23,7 @@ use crate::convert;
 pub(in crate::grpc) const ATTEMPTS_MAX: usize = 1000;
 /// The target for the total size of the receivers' responses in an event's explanation. Each attempt gets an equal
 /// share of these bytes, so the responses are shown in full if there are few attempts.
-const EXCERPTS_BYTES_WANTED: usize = 2 * 1024 * 1024;
+const EXCERPTS_BYTES_TARGET: usize = 2 * 1024 * 1024;
 /// A receiver's response is never truncated to fewer than this many bytes.
 const EXCERPT_BYTES_MIN: usize = 1024;
 /// The maximum number of a route's patterns that are shown in a routing decision. An explanation contains one decision
@@ -57,15 +57,20 @@ pub(in crate::grpc) struct DestinationContext {
 pub(super) fn explain(tenant: &TenantId, input: &ExplainInput) -> ExplainEventResponse {
     let event = &input.explained.event;
     let deliveries = &input.explained.deliveries;
-    let attempts = deliveries.iter().map(|one| one.attempts.len()).sum();
+    let attempts = deliveries
+        .iter()
+        .map(|explained_delivery| explained_delivery.attempts.len())
+        .sum();
     ExplainEventResponse {
-        event: Some(convert::event(tenant, event, bytes::Bytes::new())),
+        event: Some(convert::event_to_proto(tenant, event, bytes::Bytes::new())),
         payload_bytes: event.new.payload.plain_bytes,
-        decisions: decisions(input),
+        decisions: routing_decisions(input),
         deliveries: deliveries
             .iter()
             .zip(&input.contexts)
-            .map(|(one, context)| delivery(tenant, event.id, one, context, attempts))
+            .map(|(explained_delivery, context)| {
+                explain_delivery(tenant, event.id, explained_delivery, context, attempts)
+            })
             .collect(),
         now: convert::moment(input.now),
         applied: String::new(),
@@ -73,7 +78,7 @@ pub(super) fn explain(tenant: &TenantId, input: &ExplainInput) -> ExplainEventRe
     }
 }
 
-fn decisions(input: &ExplainInput) -> Vec<RoutingDecision> {
+fn routing_decisions(input: &ExplainInput) -> Vec<RoutingDecision> {
     let decisions = input.explained.event.new.decisions_with_errors();
     decisions
         .map(|(decision, error)| {
@@ -120,49 +125,57 @@ fn decisions(input: &ExplainInput) -> Vec<RoutingDecision> {
 }
 
 /// Explains one delivery of an event. `attempts` is the number of attempts in the whole explanation.
-pub(in crate::grpc) fn delivery(
+pub(in crate::grpc) fn explain_delivery(
     tenant: &TenantId,
     event: EventId,
-    one: &event::ExplainedDelivery,
+    explained_delivery: &event::ExplainedDelivery,
     context: &DestinationContext,
     attempts: usize,
 ) -> ExplainedDelivery {
     let id = DeliveryId {
         event,
-        destination_index: one.delivery.destination_index,
+        destination_index: explained_delivery.delivery.destination_index,
     };
-    let destination = one.destination.id.as_str();
-    let share = EXCERPTS_BYTES_WANTED / attempts.max(1);
+    let destination = explained_delivery.destination.id.as_str();
+    let share = EXCERPTS_BYTES_TARGET / attempts.max(1);
     let excerpt_bytes = share.clamp(EXCERPT_BYTES_MIN, limits::EXCERPT_FAILED_BYTES_MAX);
     let owner = context.ownership;
     ExplainedDelivery {
-        delivery: Some(convert::delivery(id, destination, &one.delivery)),
-        destination: Some(convert::destination::message(
+        delivery: Some(convert::delivery_to_proto(
+            id,
+            destination,
+            &explained_delivery.delivery,
+        )),
+        destination: Some(convert::destination::to_proto(
             tenant,
-            &one.destination,
+            &explained_delivery.destination,
             context.counts,
             owner.map(|ownership| ownership.owner),
             None,
         )),
-        attempts: one
+        attempts: explained_delivery
             .attempts
             .iter()
             .zip(&context.requests)
             .map(|(record, request)| v1::Attempt {
                 request: request.clone(),
-                ..convert::attempt(record, id, destination, excerpt_bytes)
+                ..convert::attempt_to_proto(record, id, destination, excerpt_bytes)
             })
             .collect(),
         next: Some(NextStep {
-            step: Some(match one.blocked_by {
+            step: Some(match explained_delivery.blocked_by {
                 Some(event) => Step::Waiting(next_step::Waiting {
                     event: event.to_string(),
                 }),
-                None => next(&one.delivery, &one.destination, context),
+                None => determine_next_step(
+                    &explained_delivery.delivery,
+                    &explained_delivery.destination,
+                    context,
+                ),
             }),
         }),
         owner: Some(Owner {
-            shard: u32::from(one.destination.shard.number()),
+            shard: u32::from(explained_delivery.destination.shard.number()),
             node: owner.map_or(0, |ownership| ownership.owner.0),
             epoch: owner.map_or(0, |ownership| ownership.epoch.0),
             moving_to: owner
@@ -173,7 +186,7 @@ pub(in crate::grpc) fn delivery(
 }
 
 /// Returns what happens next to a delivery, based on its state and the state of its destination.
-fn next(delivery: &Delivery, destination: &Destination, context: &DestinationContext) -> Step {
+fn determine_next_step(delivery: &Delivery, destination: &Destination, context: &DestinationContext) -> Step {
     let due = match delivery.state {
         DeliveryState::Scheduled { due } => due,
         DeliveryState::Delivered { at } => {
@@ -190,7 +203,7 @@ fn next(delivery: &Delivery, destination: &Destination, context: &DestinationCon
         DeliveryState::Dead { at, reason } => {
             return Step::Dead(next_step::Dead {
                 at: convert::moment(at),
-                reason: i32::from(convert::death(reason)),
+                reason: i32::from(convert::death_reason_to_proto(reason)),
                 kept_until: convert::moment(at.plus(context.retention.dead_letters())),
             });
         }
@@ -198,7 +211,7 @@ fn next(delivery: &Delivery, destination: &Destination, context: &DestinationCon
             return Step::Expired(next_step::Expired {
                 at: convert::moment(at),
                 died: convert::moment(died),
-                reason: i32::from(convert::death(reason)),
+                reason: i32::from(convert::death_reason_to_proto(reason)),
             });
         }
         DeliveryState::Cancelled { at } if delivery.filtering == FilteringState::Excluded => {
@@ -217,15 +230,15 @@ fn next(delivery: &Delivery, destination: &Destination, context: &DestinationCon
         }
         DeliveryState::Cancelled { at } => {
             return match &destination.state {
-                DestinationState::Removed { at: removed, by } => cancelled(Some(at), *removed, by),
+                DestinationState::Removed { at: removed, by } => cancelled_step(Some(at), *removed, by),
                 DestinationState::Active | DestinationState::Paused | DestinationState::Disabled { .. } => {
-                    cancelled(Some(at), at, "")
+                    cancelled_step(Some(at), at, "")
                 }
             };
         }
     };
     if let DestinationState::Removed { at, by } = &destination.state {
-        return cancelled(None, *at, by);
+        return cancelled_step(None, *at, by);
     }
     let attempt = next_step::Attempt {
         due: convert::moment(due),
@@ -234,21 +247,21 @@ fn next(delivery: &Delivery, destination: &Destination, context: &DestinationCon
         retries_max: destination.spec.retry.retries_max(),
         locked: context.locked.clone(),
     };
-    let (state, why) = match &destination.state {
+    let (state, reason) = match &destination.state {
         DestinationState::Active => return Step::Attempt(attempt),
         DestinationState::Paused => (v1::DestinationState::Paused, String::new()),
-        DestinationState::Disabled { why } => (v1::DestinationState::Disabled, why.clone()),
+        DestinationState::Disabled { why: reason } => (v1::DestinationState::Disabled, reason.clone()),
         DestinationState::Removed { .. } => (v1::DestinationState::Removed, String::new()),
     };
     Step::Held(next_step::Held {
         state: i32::from(state),
-        why,
+        why: reason,
         since: destination.held_since.and_then(convert::moment),
         then: Some(attempt),
     })
 }
 
-fn cancelled(at: Option<Timestamp>, removed: Timestamp, by: &str) -> Step {
+fn cancelled_step(at: Option<Timestamp>, removed: Timestamp, by: &str) -> Step {
     Step::Cancelled(next_step::Cancelled {
         at: at.and_then(convert::moment),
         removed: convert::moment(removed),
@@ -272,7 +285,7 @@ mod tests {
 
     const DUE: Timestamp = Timestamp(5_000_000);
 
-    fn scheduled(attempts_made: u32) -> Delivery {
+    fn scheduled_delivery(attempts_made: u32) -> Delivery {
         Delivery {
             destination_index: 0,
             state: DeliveryState::Scheduled { due: DUE },
@@ -327,8 +340,12 @@ mod tests {
     }
 
     #[test]
-    fn two_attempts_are_followed_by_the_second_retry() {
-        let step = next(&scheduled(2), &destination(DestinationState::Active), &context());
+    fn second_retry_follows_two_attempts() {
+        let step = determine_next_step(
+            &scheduled_delivery(2),
+            &destination(DestinationState::Active),
+            &context(),
+        );
 
         assert_eq!(
             step,
@@ -342,24 +359,28 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_for_a_key_says_so() {
+    fn reports_waiting_for_key() {
         let context = DestinationContext {
             locked: "no such key".to_owned(),
             ..context()
         };
 
-        let step = next(&scheduled(0), &destination(DestinationState::Active), &context);
+        let step = determine_next_step(
+            &scheduled_delivery(0),
+            &destination(DestinationState::Active),
+            &context,
+        );
 
         assert!(matches!(step, Step::Attempt(attempt) if attempt.locked == "no such key"));
     }
 
     #[test]
-    fn while_a_destination_is_held_nothing_comes_next() {
+    fn held_destination_has_no_next_attempt() {
         let disabled = DestinationState::Disabled {
             why: "gone".to_owned(),
         };
 
-        let step = next(&scheduled(0), &destination(disabled), &context());
+        let step = determine_next_step(&scheduled_delivery(0), &destination(disabled), &context());
 
         let Step::Held(held) = step else {
             panic!("{step:?}");
@@ -371,8 +392,8 @@ mod tests {
     }
 
     #[test]
-    fn a_dead_letter_stays_for_its_tenants_retention() {
-        let mut delivery = scheduled(1);
+    fn dead_letter_expiry_uses_tenant_retention() {
+        let mut delivery = scheduled_delivery(1);
         delivery.state = DeliveryState::Dead {
             at: DUE,
             reason: DeathReason::Permanent,
@@ -388,7 +409,7 @@ mod tests {
             ..context()
         };
 
-        let step = next(&delivery, &destination(DestinationState::Active), &context);
+        let step = determine_next_step(&delivery, &destination(DestinationState::Active), &context);
 
         let Step::Dead(dead) = step else {
             panic!("{step:?}");
@@ -398,8 +419,8 @@ mod tests {
     }
 
     #[test]
-    fn an_expired_dead_letter_says_when_it_died_and_why() {
-        let mut delivery = scheduled(1);
+    fn expired_dead_letter_keeps_time_and_reason() {
+        let mut delivery = scheduled_delivery(1);
         let at = DUE.plus(Span::DAY);
         delivery.state = DeliveryState::Expired {
             at,
@@ -407,7 +428,7 @@ mod tests {
             reason: DeathReason::WindowExhausted,
         };
 
-        let step = next(&delivery, &destination(DestinationState::Active), &context());
+        let step = determine_next_step(&delivery, &destination(DestinationState::Active), &context());
 
         let Step::Expired(expired) = step else {
             panic!("{step:?}");

@@ -23,54 +23,56 @@ use tokio::time::Instant;
 
 use crate::convert;
 use crate::grpc::filter;
-use crate::grpc::page::{PAGE_BYTES_WANTED, PageRequest};
+use crate::grpc::page::{PAGE_BYTES_TARGET, PageRequest};
 use crate::operations::error::{ApiError, FieldError};
 use crate::operations::parse;
-use crate::operations::settings::validator::check_texts;
-use crate::operations::{Operations, follow};
+use crate::operations::settings::validator::validate_string_map;
+use crate::operations::{ApiOperations, long_poll};
 
 /// The filter, order and size of a page of events, and whether it includes payloads.
 #[derive(Clone)]
-struct Selection {
+struct EventsQuery {
     filter: events::EventFilter,
     direction: Direction,
-    payloads: bool,
+    include_payloads: bool,
     rows: usize,
 }
 
 /// Returns a page. If it would be empty and the request sets `wait`, waits for new events until `until`.
 pub(super) async fn list(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: &ListEventsRequest,
     until: Instant,
 ) -> Result<ListEventsResponse, ApiError> {
     let tenant: TenantId = parse::id("tenant", &request.tenant)?;
     let mut freshness = parse::freshness(request.consistency.as_ref())?;
-    let page_request = page_request(request)?;
-    let selection = selection(&tenant, request, page_request.rows)?;
-    let follower = match wait(request)? {
+    let page_request = parse_page_request(request)?;
+    let selection = parse_events_query(&tenant, request, page_request.rows)?;
+    let follower = match parse_wait(request)? {
         Duration::ZERO => None,
-        _ => Some(operations.follower(&tenant)?),
+        _ => Some(operations.reserve_long_poll(&tenant)?),
     };
     let mut after = page_request.after.clone();
     let mut has_waited = false;
     loop {
-        let looked = Instant::now();
+        let polled_at = Instant::now();
         let query = {
             let (selection, after) = (selection.clone(), after.clone());
-            move |view: &dyn StoreReader, tenant: &Tenant| page(view, tenant, &selection, after.as_deref())
+            move |view: &dyn StoreReader, tenant: &Tenant| {
+                read_events_page(view, tenant, &selection, after.as_deref())
+            }
         };
-        let answered = operations.query_tenant(freshness, &tenant, query).await?;
-        let Found {
+        let queried = operations.query_tenant(freshness, &tenant, query).await?;
+        let EventsQueryResult {
             page,
             end: state_end,
             reached,
             indexed_queries,
-        } = answered.value;
+        } = queried.value;
         let is_at_end = page.next.is_none();
         // Computes the position after all events in this view of the state. Events that are accepted later sort after
         // this position on every node.
-        let end = || follower.is_some().then(|| state_end.cursor(answered.token.index));
+        let end = || follower.is_some().then(|| state_end.cursor(queried.token.index));
         let next = page.next.or_else(end);
         if !page.rows.is_empty() || follower.is_none() || Instant::now() >= until {
             return Ok(ListEventsResponse {
@@ -78,16 +80,18 @@ pub(super) async fn list(
                 searched_to: reached.and_then(convert::moment),
                 indexed_queries,
                 supports_query: true,
-                next_page_token: page_request.next(next.as_deref()),
-                applied: answered.token.to_string(),
-                age: answered.age.and_then(convert::length),
+                next_page_token: page_request.next_token(next.as_deref()),
+                applied: queried.token.to_string(),
+                age: queried.age.and_then(convert::length),
             });
         }
         if is_at_end {
             if has_waited {
-                follow::check_age(answered.age)?;
+                long_poll::check_staleness(queried.age)?;
             }
-            operations.await_more(answered.token.index, looked, until).await?;
+            operations
+                .await_new_entries(queried.token.index, polled_at, until)
+                .await?;
             has_waited = true;
         }
         (after, freshness) = (next, Freshness::Local);
@@ -95,7 +99,7 @@ pub(super) async fn list(
 }
 
 /// Returns how long a request may wait for new events.
-pub(super) fn wait(request: &ListEventsRequest) -> Result<Duration, ApiError> {
+pub(super) fn parse_wait(request: &ListEventsRequest) -> Result<Duration, ApiError> {
     let Some(wait) = &request.wait else {
         return Ok(Duration::ZERO);
     };
@@ -103,7 +107,7 @@ pub(super) fn wait(request: &ListEventsRequest) -> Result<Duration, ApiError> {
     if wait.as_duration().is_zero() {
         return Ok(Duration::ZERO);
     }
-    if filter::direction(request.order)? != Direction::Ascending {
+    if filter::parse_direction(request.order)? != Direction::Ascending {
         return Err(ApiError::invalid(
             "order",
             "must be oldest first when `wait` is set",
@@ -118,38 +122,42 @@ pub(super) fn wait(request: &ListEventsRequest) -> Result<Duration, ApiError> {
     Ok(wait.min(limits::LIST_WAIT_MAX).as_duration())
 }
 
-fn selection(tenant: &TenantId, request: &ListEventsRequest, rows: usize) -> Result<Selection, ApiError> {
-    let (since, until) = filter::span(request.since.as_ref(), request.until.as_ref());
-    Ok(Selection {
+fn parse_events_query(
+    tenant: &TenantId,
+    request: &ListEventsRequest,
+    rows: usize,
+) -> Result<EventsQuery, ApiError> {
+    let (since, until) = filter::parse_time_range(request.since.as_ref(), request.until.as_ref());
+    Ok(EventsQuery {
         filter: events::EventFilter {
-            patterns: patterns(&request.event_types)?,
-            attributes: attributes(request)?,
-            idempotency_key: idempotency_key(&request.idempotency_key)?,
+            patterns: parse_patterns(&request.event_types)?,
+            attributes: parse_attributes(request)?,
+            idempotency_key: parse_idempotency_key(&request.idempotency_key)?,
             unrouted: request.unrouted || request.outcome() == v1::EventOutcome::Unrouted,
-            after: after(tenant, &request.after)?,
+            after: parse_after(tenant, &request.after)?,
             since,
             until,
-            query: query(&request.query)?,
-            outcome: outcome(request.outcome)?,
+            query: parse_search_query(&request.query)?,
+            outcome: parse_outcome(request.outcome)?,
         },
-        direction: filter::direction(request.order)?,
-        payloads: request.payloads,
+        direction: filter::parse_direction(request.order)?,
+        include_payloads: request.payloads,
         rows,
     })
 }
 
-fn query(typed: &str) -> Result<Option<SearchQuery>, ApiError> {
+fn parse_search_query(input: &str) -> Result<Option<SearchQuery>, ApiError> {
     let max = limits::SEARCH_QUERY_BYTES_MAX;
-    if typed.len() > max {
-        let why = format!("must be at most {max} bytes, got {}", typed.len());
-        return Err(ApiError::invalid("query", why));
+    if input.len() > max {
+        let reason = format!("must be at most {max} bytes, got {}", input.len());
+        return Err(ApiError::invalid("query", reason));
     }
-    Ok(SearchQuery::parse(typed))
+    Ok(SearchQuery::parse(input))
 }
 
 /// Parses the filter for the outcome of an event's deliveries. The outcome "unrouted" is handled by a separate filter,
 /// because an unrouted event has no deliveries.
-fn outcome(number: i32) -> Result<Option<CombinedOutcome>, ApiError> {
+fn parse_outcome(number: i32) -> Result<Option<CombinedOutcome>, ApiError> {
     match v1::EventOutcome::try_from(number) {
         Ok(v1::EventOutcome::Unspecified | v1::EventOutcome::Unrouted) => Ok(None),
         Ok(v1::EventOutcome::Delivered) => Ok(Some(CombinedOutcome::Delivered)),
@@ -162,42 +170,42 @@ fn outcome(number: i32) -> Result<Option<CombinedOutcome>, ApiError> {
     }
 }
 
-fn patterns(given: &[String]) -> Result<Vec<Pattern>, ApiError> {
-    if given.len() > limits::LIST_PATTERNS_MAX {
-        let why = format!(
+fn parse_patterns(input: &[String]) -> Result<Vec<Pattern>, ApiError> {
+    if input.len() > limits::LIST_PATTERNS_MAX {
+        let reason = format!(
             "must have at most {} patterns, got {}",
             limits::LIST_PATTERNS_MAX,
-            given.len()
+            input.len()
         );
-        return Err(ApiError::invalid("event_types", why));
+        return Err(ApiError::invalid("event_types", reason));
     }
-    let invalid = |invalid| ApiError::Invalid(vec![FieldError::id("event_types", &invalid)]);
-    given.iter().map(|text| text.parse().map_err(invalid)).collect()
+    let invalid = |invalid| ApiError::Invalid(vec![FieldError::invalid_id("event_types", &invalid)]);
+    input.iter().map(|text| text.parse().map_err(invalid)).collect()
 }
 
-fn attributes(request: &ListEventsRequest) -> Result<BTreeMap<String, String>, ApiError> {
+fn parse_attributes(request: &ListEventsRequest) -> Result<BTreeMap<String, String>, ApiError> {
     let mut errors = Vec::new();
-    check_texts("attributes", &request.attributes, &mut errors);
+    validate_string_map("attributes", &request.attributes, &mut errors);
     match errors.is_empty() {
         true => Ok(request.attributes.clone()),
         false => Err(ApiError::Invalid(errors)),
     }
 }
 
-fn idempotency_key(key: &str) -> Result<Option<String>, ApiError> {
+fn parse_idempotency_key(key: &str) -> Result<Option<String>, ApiError> {
     if key.len() > limits::IDEMPOTENCY_KEY_BYTES_MAX {
-        let why = format!(
+        let reason = format!(
             "must be at most {} bytes, got {}",
             limits::IDEMPOTENCY_KEY_BYTES_MAX,
             key.len()
         );
-        return Err(ApiError::invalid("idempotency_key", why));
+        return Err(ApiError::invalid("idempotency_key", reason));
     }
     Ok((!key.is_empty()).then(|| key.to_owned()))
 }
 
-fn after(tenant: &TenantId, id: &str) -> Result<Option<EventSeq>, ApiError> {
-    let after: Option<EventId> = filter::named("after", id)?;
+fn parse_after(tenant: &TenantId, id: &str) -> Result<Option<EventSeq>, ApiError> {
+    let after: Option<EventId> = filter::parse_optional_id("after", id)?;
     match after {
         Some(id) if id.partition != Partition::for_tenant(tenant) => Err(ApiError::invalid(
             "after",
@@ -208,25 +216,25 @@ fn after(tenant: &TenantId, id: &str) -> Result<Option<EventSeq>, ApiError> {
     }
 }
 
-/// Parses the paging fields. A page token stays valid if `payloads` or `wait` changes.
-fn page_request(request: &ListEventsRequest) -> Result<PageRequest, ApiError> {
+/// Parses the paging fields. A page token stays valid if `include_payloads` or `wait` changes.
+fn parse_page_request(request: &ListEventsRequest) -> Result<PageRequest, ApiError> {
     let filter = ListEventsRequest {
         payloads: false,
-        order: filter::order(request.order),
+        order: filter::order_or_default(request.order),
         wait: None,
         page_size: 0,
         page_token: String::new(),
         consistency: None,
         ..request.clone()
     };
-    PageRequest::of(request.page_size, &request.page_token, "events", &filter)
+    PageRequest::parse_for_message(request.page_size, &request.page_token, "events", &filter)
 }
 
-type Shown = Result<v1::Event, ApiError>;
+type ConvertedEvent = Result<v1::Event, ApiError>;
 
 /// The result of one read of the state.
-struct Found {
-    page: Page<Shown>,
+struct EventsQueryResult {
+    page: Page<ConvertedEvent>,
     /// The position after the tenant's last event.
     end: EventsEnd,
     /// The time at which the last event that this read examined was accepted. `None` if the read examined all events.
@@ -236,50 +244,52 @@ struct Found {
     indexed_queries: Vec<String>,
 }
 
-/// Reads a page of events. The page ends early if it would exceed `PAGE_BYTES_WANTED`.
-fn page(
+/// Reads a page of events. The page ends early if it would exceed `PAGE_BYTES_TARGET`.
+fn read_events_page(
     view: &dyn StoreReader,
     tenant: &Tenant,
-    selection: &Selection,
+    selection: &EventsQuery,
     after: Option<&[u8]>,
-) -> Result<Found, StoreError> {
-    let of = (Partition::for_tenant(&tenant.id), tenant.number);
+) -> Result<EventsQueryResult, StoreError> {
+    let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
     let mut budget = PageBudget {
         rows: selection.rows,
         reads: limits::LIST_READS_MAX,
     };
     let mut bytes = 0;
     let show = |event: Event| {
-        let shown = shown(&tenant.id, &event, selection.payloads);
+        let converted = convert_event(&tenant.id, &event, selection.include_payloads);
         let is_first = bytes == 0;
-        bytes += shown.as_ref().map_or(1, v1::Event::encoded_len);
-        (is_first || bytes <= PAGE_BYTES_WANTED).then_some(shown)
+        bytes += converted.as_ref().map_or(1, v1::Event::encoded_len);
+        (is_first || bytes <= PAGE_BYTES_TARGET).then_some(converted)
     };
     let (filter, direction) = (&selection.filter, selection.direction);
-    let page = events::list(view, of, filter, direction, after, &mut budget, show)?;
+    let page = events::list(view, tenant_key, filter, direction, after, &mut budget, show)?;
     let reached = match &page.next {
-        Some(next) => events::cursor_time(view, of, next)?,
+        Some(next) => events::cursor_time(view, tenant_key, next)?,
         None => None,
     };
     let is_slow = after.is_none() && page.next.is_some() && page.rows.len() < selection.rows;
     let indexed_queries = match &filter.query {
-        Some(SearchQuery::Text { text, .. }) if is_slow => find::indexed_queries(view, of, text)?,
+        Some(SearchQuery::Text { text, .. }) if is_slow => find::indexed_queries(view, tenant_key, text)?,
         Some(_) | None => Vec::new(),
     };
-    Ok(Found {
+    Ok(EventsQueryResult {
         page,
         indexed_queries,
-        end: EventsEnd::from_view(view, of)?,
+        end: EventsEnd::from_view(view, tenant_key)?,
         reached,
     })
 }
 
-fn shown(tenant: &TenantId, event: &Event, payloads: bool) -> Shown {
-    let payload = match payloads {
-        true => convert::payload(&event.new.payload).ok_or_else(|| super::unreadable(event.id))?,
+fn convert_event(tenant: &TenantId, event: &Event, include_payloads: bool) -> ConvertedEvent {
+    let payload = match include_payloads {
+        true => {
+            convert::payload_bytes(&event.new.payload).ok_or_else(|| super::unreadable_error(event.id))?
+        }
         false => Bytes::new(),
     };
-    Ok(convert::event(tenant, event, payload))
+    Ok(convert::event_to_proto(tenant, event, payload))
 }
 
 #[cfg(test)]

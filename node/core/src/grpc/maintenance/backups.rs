@@ -17,9 +17,9 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use crate::metrics::BACKUP_TIMESTAMP_SECONDS;
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, ObjectType};
-use crate::telemetry::chain;
+use crate::telemetry::error_chain;
 
 /// The maximum number of concurrent backups. The limit exists because a backup in progress keeps files on disk that
 /// would otherwise be deleted.
@@ -29,32 +29,35 @@ const IDLE_MAX: Duration = Duration::from_secs(60);
 
 /// The backups in progress. Cheap to clone.
 #[derive(Clone)]
-pub(super) struct Backups {
-    open: Arc<Mutex<HashMap<String, Open>>>,
-    places: Arc<Semaphore>,
+pub(super) struct ActiveBackups {
+    open: Arc<Mutex<HashMap<String, OpenBackup>>>,
+    permits: Arc<Semaphore>,
 }
 
-struct Open {
+struct OpenBackup {
     source: Arc<BackupSource>,
     /// Signals each read of the backup, which resets its idle timeout. Dropping the sender ends the backup.
     reads: watch::Sender<()>,
 }
 
-impl Backups {
+impl ActiveBackups {
     pub(super) fn new() -> Self {
         Self {
             open: Arc::default(),
-            places: Arc::new(Semaphore::new(BACKUPS_MAX)),
+            permits: Arc::new(Semaphore::new(BACKUPS_MAX)),
         }
     }
 
-    pub(super) async fn start(&self, operations: &Operations) -> Result<v1::StartBackupResponse, ApiError> {
-        let place = Arc::clone(&self.places)
+    pub(super) async fn start(
+        &self,
+        operations: &ApiOperations,
+    ) -> Result<v1::StartBackupResponse, ApiError> {
+        let permit = Arc::clone(&self.permits)
             .try_acquire_owned()
             // Do not return `Busy`, because the client would then try the next node and have to download all files
             // again.
             .map_err(|_| ApiError::LimitReached {
-                what: "backups at a time".to_owned(),
+                resource: "backups at a time".to_owned(),
                 limit: BACKUPS_MAX as u64,
             })?;
         let replica = operations.replica().clone();
@@ -79,7 +82,7 @@ impl Backups {
         let (this, id) = (self.clone(), started.backup.clone());
         self.lock().insert(
             id.clone(),
-            Open {
+            OpenBackup {
                 source: Arc::clone(&source),
                 reads,
             },
@@ -88,7 +91,7 @@ impl Backups {
             while let Ok(Ok(())) = timeout(IDLE_MAX, was_read.changed()).await {}
             this.lock().remove(&id);
             // Dropping the backup's source deletes its files, which may block, so use a blocking thread.
-            spawn_blocking(move || drop((source, place)));
+            spawn_blocking(move || drop((source, permit)));
         });
         Ok(started)
     }
@@ -97,7 +100,7 @@ impl Backups {
         &self,
         request: v1::ReadBackupRequest,
     ) -> Result<v1::ReadBackupResponse, ApiError> {
-        let gone = ApiError::NotFound {
+        let not_found = ApiError::NotFound {
             object_type: ObjectType::Backup,
             id: request.backup.clone(),
         };
@@ -105,7 +108,9 @@ impl Backups {
             open.reads.send_replace(());
             Arc::clone(&open.source)
         });
-        let Some(source) = source else { return Err(gone) };
+        let Some(source) = source else {
+            return Err(not_found);
+        };
         let read = move || match source.read(&request.file, request.offset, PIECE_BYTES) {
             Ok(Some(mut data)) => {
                 let checksum = checksum(&data);
@@ -123,8 +128,10 @@ impl Backups {
             )),
             // The backup's files are gone. This happens when a payload is erased, because erasing deletes all earlier
             // RocksDB checkpoints, including this backup's.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Err(gone),
-            Err(error) => Err(ApiError::Unreadable { why: chain(&error) }),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Err(not_found),
+            Err(error) => Err(ApiError::Unreadable {
+                reason: error_chain(&error),
+            }),
         };
         propagate_panic(spawn_blocking(read).await).ok_or(ApiError::Stopping)?
     }
@@ -139,7 +146,7 @@ impl Backups {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Open>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, OpenBackup>> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -12,9 +12,9 @@ use crate::convert;
 
 /// Limits three things: the destinations fetched per read, the destinations in the response, and the jobs that are
 /// counted.
-const ROWS: usize = 1000;
+const ROWS_MAX: usize = 1000;
 
-pub(super) fn of(view: &dyn StoreReader, now: Timestamp) -> Result<PreviewResumeResponse, StoreError> {
+pub(super) fn build(view: &dyn StoreReader, now: Timestamp) -> Result<PreviewResumeResponse, StoreError> {
     let Some(restored) = query::restore_origin(view)? else {
         return Ok(PreviewResumeResponse::default());
     };
@@ -26,13 +26,13 @@ pub(super) fn of(view: &dyn StoreReader, now: Timestamp) -> Result<PreviewResume
         data_time: convert::moment(restored.data_time),
         dead_letters_expire: !expired_dead_letters::find_expired(view, &tenant_retentions(view)?, now)?
             .is_empty(),
-        running_jobs: u32::try_from(jobs::list_running(view, None, ROWS)?.len()).unwrap_or(u32::MAX),
+        running_jobs: u32::try_from(jobs::list_running(view, None, ROWS_MAX)?.len()).unwrap_or(u32::MAX),
         api_keys: keys.iter().map(|key| key.id.to_string()).collect(),
         ..PreviewResumeResponse::default()
     };
     let mut after = None;
     loop {
-        let (rows, next) = config::all_destinations(view, after.as_deref(), ROWS)?;
+        let (rows, next) = config::all_destinations(view, after.as_deref(), ROWS_MAX)?;
         for (partition, tenant, destination) in rows {
             let counts = counts::for_destination(view, partition, tenant, destination.number)?;
             let paused = destination.state.is_on_hold();
@@ -56,7 +56,7 @@ pub(super) fn of(view: &dyn StoreReader, now: Timestamp) -> Result<PreviewResume
         preview
             .destinations
             .sort_by_key(|backlog| Reverse(backlog.deliveries));
-        preview.destinations.truncate(ROWS);
+        preview.destinations.truncate(ROWS_MAX);
         after = next;
         if after.is_none() {
             return Ok(preview);

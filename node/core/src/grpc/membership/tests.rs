@@ -7,7 +7,7 @@ use pushrail_raft::status::MemberReport;
 
 use super::*;
 
-fn at(node: u64) -> NodeAddresses {
+fn node_addresses(node: u64) -> NodeAddresses {
     NodeAddresses {
         peer: format!("node{node}:1"),
         client: format!("node{node}:2"),
@@ -15,109 +15,113 @@ fn at(node: u64) -> NodeAddresses {
     }
 }
 
-/// Returns a `Members` with nodes 1 to 3. `silent` lists the nodes that do not respond. `wishes` lists the membership
+/// Returns a `MembershipView` with nodes 1 to 3. `unresponsive` lists the nodes that do not respond. `desired` lists the membership
 /// changes that were requested earlier.
-fn three(silent: &[u64], wishes: &[(u64, DesiredStatus)]) -> Members {
-    let present = [1, 2, 3].map(|node| MemberStatus {
+fn three_members(unresponsive: &[u64], desired: &[(u64, DesiredStatus)]) -> MembershipView {
+    let current = [1, 2, 3].map(|node| MemberStatus {
         node: NodeId(node),
-        addresses: at(node),
+        addresses: node_addresses(node),
         voter: true,
-        report: (!silent.contains(&node)).then(|| (MemberReport::default(), Duration::ZERO)),
-        lease_expired: silent.contains(&node),
+        report: (!unresponsive.contains(&node)).then(|| (MemberReport::default(), Duration::ZERO)),
+        lease_expired: unresponsive.contains(&node),
         matched: None,
         clock_ahead: None,
         snapshot_progress: None,
     });
-    let wishes = wishes.iter().map(|(node, standing)| {
-        let wish = DesiredMember {
-            addresses: at(*node),
-            status: *standing,
+    let desired = desired.iter().map(|(node, status)| {
+        let desired_member = DesiredMember {
+            addresses: node_addresses(*node),
+            status: *status,
             changed: LogIndex(1),
         };
-        (NodeId(*node), wish)
+        (NodeId(*node), desired_member)
     });
-    Members {
-        present: present.into(),
-        wishes: wishes.collect(),
+    MembershipView {
+        current: current.into(),
+        desired: desired.collect(),
     }
 }
 
-fn add(node: u64, addresses: u64) -> MemberChange {
+fn add_member(node: u64, addresses: u64) -> MemberChange {
     MemberChange::Add {
         node: NodeId(node),
-        addresses: at(addresses),
+        addresses: node_addresses(addresses),
     }
 }
 
-fn remove(node: u64) -> MemberChange {
+fn remove_member(node: u64) -> MemberChange {
     MemberChange::Remove { node: NodeId(node) }
 }
 
-fn replace(node: u64, successor: u64, addresses: u64) -> MemberChange {
+fn replace_member(node: u64, successor: u64, addresses: u64) -> MemberChange {
     MemberChange::Replace {
         node: NodeId(node),
         successor: NodeId(successor),
-        addresses: at(addresses),
+        addresses: node_addresses(addresses),
     }
 }
 
 /// Returns the invalid fields of a membership change. For a `QuorumAtRisk` error, returns the unresponsive nodes
 /// instead.
-fn errors(members: &Members, change: &MemberChange) -> Vec<String> {
-    match members.check(change) {
+fn validation_errors(members: &MembershipView, change: &MemberChange) -> Vec<String> {
+    match members.validate_change(change) {
         Ok(()) => Vec::new(),
-        Err(ApiError::Invalid(errors)) => errors.into_iter().map(|one| one.field).collect(),
-        Err(ApiError::QuorumAtRisk(silent)) => {
-            silent.iter().map(|one| format!("node {}", one.node)).collect()
-        }
+        Err(ApiError::Invalid(errors)) => errors.into_iter().map(|error| error.field).collect(),
+        Err(ApiError::QuorumAtRisk(unresponsive)) => unresponsive
+            .iter()
+            .map(|member| format!("node {}", member.node))
+            .collect(),
         Err(other) => panic!("{other:?}"),
     }
 }
 
 #[test]
-fn a_change_that_would_lose_the_majority_names_the_silent_nodes() {
-    let one_is_dead = three(&[3], &[]);
+fn quorum_risk_error_names_dead_nodes() {
+    let one_is_dead = three_members(&[3], &[]);
 
-    assert_eq!(errors(&one_is_dead, &remove(2)), ["node 3"]);
-    assert_eq!(errors(&one_is_dead, &remove(3)), [""; 0]);
-    assert_eq!(errors(&one_is_dead, &replace(3, 4, 4)), [""; 0]);
-    assert_eq!(errors(&one_is_dead, &add(4, 4)), [""; 0]);
+    assert_eq!(validation_errors(&one_is_dead, &remove_member(2)), ["node 3"]);
+    assert_eq!(validation_errors(&one_is_dead, &remove_member(3)), [""; 0]);
+    assert_eq!(validation_errors(&one_is_dead, &replace_member(3, 4, 4)), [""; 0]);
+    assert_eq!(validation_errors(&one_is_dead, &add_member(4, 4)), [""; 0]);
 }
 
 #[test]
-fn numbers_and_addresses_are_those_of_one_node() {
+fn rejects_reused_node_id_or_address() {
     let gone = DesiredStatus::Retired { successor: None };
-    let members = three(&[], &[(5, gone)]);
+    let members = three_members(&[], &[(5, gone)]);
 
-    assert_eq!(errors(&members, &add(5, 4)), ["member.node"]);
-    assert_eq!(errors(&members, &add(3, 4)), ["member.node"]);
+    assert_eq!(validation_errors(&members, &add_member(5, 4)), ["member.node"]);
+    assert_eq!(validation_errors(&members, &add_member(3, 4)), ["member.node"]);
     assert_eq!(
-        errors(&members, &add(4, 3)),
+        validation_errors(&members, &add_member(4, 3)),
         ["member.peer", "member.client", "member.http"]
     );
-    assert_eq!(errors(&members, &remove(9)), ["node"]);
-    assert_eq!(errors(&members, &replace(2, 2, 4)), ["successor.node"]);
+    assert_eq!(validation_errors(&members, &remove_member(9)), ["node"]);
+    assert_eq!(
+        validation_errors(&members, &replace_member(2, 2, 4)),
+        ["successor.node"]
+    );
     // A successor may reuse the addresses of the member that it replaces.
-    assert_eq!(errors(&members, &replace(2, 4, 2)), [""; 0]);
+    assert_eq!(validation_errors(&members, &replace_member(2, 4, 2)), [""; 0]);
 }
 
 #[test]
-fn who_takes_a_members_place_is_not_removed_before_that_is_settled() {
+fn cannot_remove_pending_replacement() {
     let replaced = DesiredStatus::Retired {
         successor: Some(NodeId(4)),
     };
-    let members = three(&[], &[(2, replaced), (4, DesiredStatus::Active)]);
+    let members = three_members(&[], &[(2, replaced), (4, DesiredStatus::Active)]);
 
-    assert_eq!(errors(&members, &remove(4)), ["node"]);
-    assert_eq!(errors(&members, &remove(2)), [""; 0]);
-    assert!(members.has(&replace(2, 4, 4)));
-    assert!(!members.has(&replace(2, 5, 5)));
+    assert_eq!(validation_errors(&members, &remove_member(4)), ["node"]);
+    assert_eq!(validation_errors(&members, &remove_member(2)), [""; 0]);
+    assert!(members.is_already_requested(&replace_member(2, 4, 4)));
+    assert!(!members.is_already_requested(&replace_member(2, 5, 5)));
 }
 
 #[test]
-fn the_last_member_stays() {
+fn cannot_remove_last_member() {
     let gone = DesiredStatus::Retired { successor: None };
-    let members = three(&[], &[(1, gone), (2, gone)]);
+    let members = three_members(&[], &[(1, gone), (2, gone)]);
 
-    assert_eq!(errors(&members, &remove(3)), ["node"]);
+    assert_eq!(validation_errors(&members, &remove_member(3)), ["node"]);
 }

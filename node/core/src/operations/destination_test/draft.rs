@@ -13,48 +13,56 @@ use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
-use crate::operations::Operations;
-use crate::operations::destination_test::{TestEvent, TestResult, TestSender, body, classified, too_many};
+use crate::operations::ApiOperations;
+use crate::operations::destination_test::{
+    DestinationTestResult, TestEvent, TestSender, classify_reply, test_payload, too_many_tests_error,
+};
 use crate::operations::error::ApiError;
-use crate::operations::settings::ANSWER_WITHIN;
-use crate::operations::settings::destinations::given_spec;
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::CALL_TIMEOUT;
+use crate::operations::settings::destinations::spec_from_request;
+use crate::operations::settings::validator::FieldValidator;
 
 /// The destination's ID in the test payload, unless the caller names one.
-const UNNAMED: &str = "unsaved";
+const DEFAULT_DESTINATION_ID: &str = "unsaved";
 
-impl Operations {
+impl ApiOperations {
     /// Sends a test event with the settings and the credential of the request.
     pub(crate) async fn test_draft(
         &self,
         mut request: TestDraftRequest,
         sender: TestSender,
-    ) -> Result<TestResult, ApiError> {
-        let mut validator = Validator::default();
-        let or = |given: &str, default: &str| if given.is_empty() { default } else { given }.to_owned();
-        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-        let id: Option<DestinationId> = validator.id("destination", &or(&request.destination, UNNAMED));
-        let event_type: Option<EventType> =
-            validator.id("event_type", &or(&request.event_type, sender.event_type()));
-        let spec = given_spec(
+    ) -> Result<DestinationTestResult, ApiError> {
+        let mut validator = FieldValidator::default();
+        let or_default =
+            |input: &str, default: &str| if input.is_empty() { default } else { input }.to_owned();
+        let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+        let id: Option<DestinationId> = validator.parse_id(
+            "destination",
+            &or_default(&request.destination, DEFAULT_DESTINATION_ID),
+        );
+        let event_type: Option<EventType> = validator.parse_id(
+            "event_type",
+            &or_default(&request.event_type, sender.event_type()),
+        );
+        let spec = spec_from_request(
             &request.kind,
             &request.settings,
             &mut request.credential,
             &mut validator,
         );
         if registry::find_adapter(&spec.kind).is_some() {
-            validator.adapter_result(registry::open(&spec, self.net()).map(|_| ()));
+            validator.collect_adapter_errors(registry::open(&spec, self.net()).map(|_| ()));
         }
         let ((tenant, id), event_type) = validator.finish(tenant.zip(id).zip(event_type))?;
         self.check_fields_format(&spec)?;
-        self.prepare_subject(&tenant, &spec, Instant::now() + ANSWER_WITHIN)
+        self.ensure_subject(&tenant, &spec, Instant::now() + CALL_TIMEOUT)
             .await?;
 
         let _slot = self
             .tester()
-            .places
+            .permits
             .try_acquire(tenant.as_str(), 1)
-            .ok_or_else(too_many)?;
+            .ok_or_else(too_many_tests_error)?;
         // The read is linearizable because the tenant may be new.
         let number = |_: &dyn StoreReader, tenant: &Tenant| Ok(tenant.number);
         let found = self
@@ -66,7 +74,7 @@ impl Operations {
         }
         let named = Some(&event_type).filter(|_| !request.event_type.is_empty());
         let example = match request.example {
-            true => Some(self.example_of(Freshness::AtLeast(token), named).await?),
+            true => Some(self.example_payload(Freshness::AtLeast(token), named).await?),
             false => None,
         };
         let now = self.replica().lease().wall_now();
@@ -74,13 +82,13 @@ impl Operations {
         let event = TestEvent {
             id: &event_id,
             event_type: event_type.as_str(),
-            body: example.unwrap_or_else(|| body(sender, &tenant, &id, now)),
+            body: example.unwrap_or_else(|| test_payload(sender, &tenant, &id, now)),
         };
         let (shown, reply, took) = self
-            .sent((spec.clone(), Vec::new()), (&tenant, number), event, now)
+            .send_test_event((spec.clone(), Vec::new()), (&tenant, number), event, now)
             .await;
-        let (reply, outcome) = classified(&spec, &reply)?;
-        Ok(TestResult {
+        let (reply, outcome) = classify_reply(&spec, &reply)?;
+        Ok(DestinationTestResult {
             event_id,
             request: shown,
             reply,

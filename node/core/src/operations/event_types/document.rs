@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 use serde_saphyr::NonFiniteFloatPolicy;
 use serde_saphyr::budget::BudgetBreach;
 
-use crate::operations::event_types::definition::Definition;
+use crate::operations::event_types::definition::EventTypeDefinition;
 use crate::operations::event_types::openapi;
 
 /// The maximum number of values in a document, after YAML aliases are expanded. The limit bounds the memory that
@@ -38,16 +38,16 @@ const LISTED_FIELDS: [&str; 5] = ["registered", "has_schema", "has_example", "ve
 
 /// The event types of a document.
 #[derive(Debug, Default)]
-pub(super) struct Entries {
-    pub(super) valid: BTreeMap<EventType, Definition>,
+pub(super) struct ImportedTypes {
+    pub(super) valid: BTreeMap<EventType, EventTypeDefinition>,
     /// The name of each invalid entry, and the reason.
     pub(super) skipped: Vec<(String, String)>,
 }
 
 /// Returns the event types of a document, or the reason why the document as a whole cannot be imported.
-pub(super) fn read(document: Vec<u8>) -> Result<Entries, String> {
+pub(super) fn read_event_types(document: Vec<u8>) -> Result<ImportedTypes, String> {
     let text = text::decode(document).map_err(|error| error.to_string())?;
-    let root = parse(&text)?;
+    let root = parse_json_or_yaml(&text)?;
     if root.is_null() {
         return Err("is empty".to_owned());
     }
@@ -59,24 +59,27 @@ pub(super) fn read(document: Vec<u8>) -> Result<Entries, String> {
             .enumerate()
             .filter(|(_, entry)| entry["registered"] != false);
         let count = registered.clone().count();
-        return collect(count, registered.map(|(index, entry)| listed(index, entry)));
+        return collect_entries(
+            count,
+            registered.map(|(index, entry)| parse_list_entry(index, entry)),
+        );
     }
-    let webhooks = openapi::webhooks(&root).map_err(|why| with_likely_cause(why, &text))?;
-    let mut reader = openapi::Reader::new(&root);
-    collect(
+    let webhooks = openapi::find_webhooks(&root).map_err(|reason| with_likely_cause(reason, &text))?;
+    let mut reader = openapi::WebhookReader::new(&root);
+    collect_entries(
         webhooks.len(),
-        webhooks.iter().map(|(key, item)| reader.webhook(key, item)),
+        webhooks.iter().map(|(key, item)| reader.read_webhook(key, item)),
     )
 }
 
-fn collect(
+fn collect_entries(
     count: usize,
-    entries: impl Iterator<Item = (String, Result<Definition, String>)>,
-) -> Result<Entries, String> {
+    entries: impl Iterator<Item = (String, Result<EventTypeDefinition, String>)>,
+) -> Result<ImportedTypes, String> {
     if count > EVENT_TYPES_MAX {
         return Err(format!("has {count} event types; the limit is {EVENT_TYPES_MAX}"));
     }
-    let (mut found, mut bytes) = (Entries::default(), 0);
+    let (mut found, mut bytes) = (ImportedTypes::default(), 0);
     for (name, definition) in entries {
         let event_type = name.parse::<EventType>().map_err(|invalid| invalid.to_string());
         match event_type.and_then(|event_type| Ok((event_type, definition?))) {
@@ -87,7 +90,9 @@ fn collect(
                 bytes += definition.schema.len() + definition.example.len();
                 found.valid.insert(event_type, definition);
             }
-            Err(why) => found.skipped.push((shortened(&name), shortened(&why))),
+            Err(reason) => found
+                .skipped
+                .push((truncate_quote(&name), truncate_quote(&reason))),
         }
         if bytes > CONTENT_BYTES_MAX {
             let limit = CONTENT_BYTES_MAX >> 20;
@@ -99,36 +104,36 @@ fn collect(
     Ok(found)
 }
 
-fn shortened(text: &str) -> String {
+fn truncate_quote(text: &str) -> String {
     text.chars().take(QUOTED_CHARS_MAX).collect()
 }
 
 /// Adds the first mistake that a parser's error does not name: a comment in JSON, or a character that looks like a
 /// space or like nothing, in a line's indentation or next to its key.
-fn with_likely_cause(why: String, text: &str) -> String {
+fn with_likely_cause(reason: String, text: &str) -> String {
     let is_json = looks_like_json(text);
-    let is_invisible = |letter: &char| {
-        !letter.is_ascii() && letter.is_whitespace()
-            || matches!(letter, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
+    let is_invisible = |character: &char| {
+        !character.is_ascii() && character.is_whitespace()
+            || matches!(character, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
     };
     for (number, line) in (1_usize..).zip(text.lines()) {
         let is_comment = |word: &str| word.starts_with("//") || word.starts_with("/*");
         if is_json && line.split_whitespace().any(is_comment) {
-            return format!("{why}; line {number} has a comment, which JSON does not allow");
+            return format!("{reason}; line {number} has a comment, which JSON does not allow");
         }
         let (key, value) = line.split_once(':').unwrap_or(("", line));
         let gap = value
             .chars()
-            .take_while(|letter| matches!(letter, ' ' | '-') || is_invisible(letter));
-        if let Some(letter) = key.chars().chain(gap).find(is_invisible) {
-            let code = u32::from(letter);
+            .take_while(|character| matches!(character, ' ' | '-') || is_invisible(character));
+        if let Some(character) = key.chars().chain(gap).find(is_invisible) {
+            let code = u32::from(character);
             return format!(
-                "{why}; line {number} has the invisible character U+{code:04X}: remove it, or replace it with an \
+                "{reason}; line {number} has the invisible character U+{code:04X}: remove it, or replace it with an \
                  ordinary space"
             );
         }
     }
-    why
+    reason
 }
 
 /// Returns whether the text starts with a bracket, or with the slash of a JavaScript comment.
@@ -136,7 +141,7 @@ fn looks_like_json(text: &str) -> bool {
     text.trim_start().starts_with(['{', '[', '/'])
 }
 
-fn parse(text: &str) -> Result<Value, String> {
+fn parse_json_or_yaml(text: &str) -> Result<Value, String> {
     if !looks_like_json(text) {
         return parse_yaml(text);
     }
@@ -184,16 +189,16 @@ fn parse_yaml(text: &str) -> Result<Value, String> {
              50000 aliases",
             IMPORT_BYTES_MAX >> 20
         ),
-        None => with_likely_cause(shortened(&format!("cannot be read as YAML: {error}")), text),
+        None => with_likely_cause(truncate_quote(&format!("cannot be read as YAML: {error}")), text),
     })
 }
 
 /// Returns the name and the content of an entry in a plain list. An entry can be just a name.
-fn listed(index: usize, entry: &Value) -> (String, Result<Definition, String>) {
+fn parse_list_entry(index: usize, entry: &Value) -> (String, Result<EventTypeDefinition, String>) {
     let name = entry.get("event_type").or(entry.get("name")).unwrap_or(entry);
     match (name.as_str(), entry.as_object()) {
-        (Some(name), Some(fields)) => (name.to_owned(), definition(fields)),
-        (Some(name), None) => (name.to_owned(), Ok(Definition::default())),
+        (Some(name), Some(fields)) => (name.to_owned(), parse_definition(fields)),
+        (Some(name), None) => (name.to_owned(), Ok(EventTypeDefinition::default())),
         (None, _) => (
             format!("entry-{}", index + 1),
             Err("event_type: required, and must be a string".to_owned()),
@@ -201,7 +206,7 @@ fn listed(index: usize, entry: &Value) -> (String, Result<Definition, String>) {
     }
 }
 
-fn definition(fields: &Map<String, Value>) -> Result<Definition, String> {
+fn parse_definition(fields: &Map<String, Value>) -> Result<EventTypeDefinition, String> {
     let is_known = |name: &str| FIELDS.contains(&name) || LISTED_FIELDS.contains(&name);
     if let Some(unknown) = fields.keys().find(|name| !is_known(name)) {
         return Err(format!(
@@ -209,23 +214,23 @@ fn definition(fields: &Map<String, Value>) -> Result<Definition, String> {
             FIELDS.join(", ")
         ));
     }
-    let given = |name: &str| fields.get(name).filter(|value| !value.is_null());
+    let field = |name: &str| fields.get(name).filter(|value| !value.is_null());
     for name in ["schema", "example"] {
         // A brief list omits schemas and examples. Reject such an entry, because importing it would delete the stored
         // schema or example.
-        if given(name).is_none() && given(&format!("has_{name}")).is_some_and(|has| *has == true) {
+        if field(name).is_none() && field(&format!("has_{name}")).is_some_and(|has| *has == true) {
             return Err(format!(
                 "{name}: missing although `has_{name}` is true; include the {name}, because importing the entry \
                  without it would delete the stored one"
             ));
         }
     }
-    let description = given("description").map_or(Some(""), Value::as_str);
-    let deprecated = given("deprecated").map_or(Some(false), Value::as_bool);
-    Definition::new(
+    let description = field("description").map_or(Some(""), Value::as_str);
+    let deprecated = field("deprecated").map_or(Some(false), Value::as_bool);
+    EventTypeDefinition::new(
         description.ok_or("description: must be a string")?.to_owned(),
-        given("schema").unwrap_or(&Value::Null),
-        given("example").unwrap_or(&Value::Null),
+        field("schema").unwrap_or(&Value::Null),
+        field("example").unwrap_or(&Value::Null),
         deprecated.ok_or("deprecated: must be true or false")?,
     )
 }

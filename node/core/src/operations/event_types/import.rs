@@ -16,19 +16,19 @@ use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::{Instant, timeout_at};
 
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
 use crate::operations::event_types::document;
-use crate::operations::settings::ANSWER_WITHIN;
+use crate::operations::settings::CALL_TIMEOUT;
 
 /// The number of commands that are proposed at the same time. It is low, so that large schemas do not delay publishing.
 const COMMANDS_IN_FLIGHT: usize = 8;
 /// The error for an import that reached its deadline while it was waiting for other imports.
 const BUSY: ApiError = ApiError::Busy {
-    with: "imports in progress (one at a time)",
+    resource: "imports in progress (one at a time)",
 };
 
-impl Operations {
+impl ApiOperations {
     /// Registers or replaces the event types in a document.
     pub(crate) async fn import_event_types(
         &self,
@@ -41,25 +41,25 @@ impl Operations {
         let permit = timeout_at(deadline, Arc::clone(&self.inner.imports).acquire_owned()).await;
         let permit = permit.map_err(|_| BUSY)?.map_err(|_| ApiError::Stopping)?;
         let bytes = request.document;
-        let parsing = tokio::task::spawn_blocking(move || (document::read(bytes.into()), permit));
+        let parsing = tokio::task::spawn_blocking(move || (document::read_event_types(bytes.into()), permit));
         let (entries, _permit) = parsing.await.map_err(|_| ApiError::Stopping)?;
-        let entries = entries.map_err(|why| ApiError::invalid("document", why))?;
+        let entries = entries.map_err(|reason| ApiError::invalid("document", reason))?;
 
         let read = self.query(Freshness::Linearizable, |view| {
             Ok((query::format(view)?, event_types::list_all(view)?))
         });
         let read = read.await?;
-        let (present, catalogue) = read.value;
-        if present < FORMAT_V3 {
+        let (current_format, catalogue) = read.value;
+        if current_format < FORMAT_V3 {
             return Err(ApiError::FormatNeeded {
                 needed: FORMAT_V3,
-                present,
+                current: current_format,
             });
         }
         let added = entries.valid.keys().filter(|name| !catalogue.contains_key(*name));
         if catalogue.len() + added.count() > EVENT_TYPES_MAX {
             return Err(ApiError::LimitReached {
-                what: "event types".to_owned(),
+                resource: "event types".to_owned(),
                 limit: u64::try_from(EVENT_TYPES_MAX).unwrap_or(u64::MAX),
             });
         }
@@ -81,14 +81,14 @@ impl Operations {
                 Some(registered) if command.apply_to(registered) == *registered => ImportOutcome::Unchanged,
                 Some(_) => ImportOutcome::Updated,
             };
-            results.push(result(command.name.to_string(), outcome, String::new()));
+            results.push(import_result(command.name.to_string(), outcome, String::new()));
             if outcome != ImportOutcome::Unchanged && !request.dry_run {
                 commands.push(Command::PutEventType(command));
             }
         }
         let skipped = entries.skipped.into_iter();
-        results.extend(skipped.map(|(name, why)| result(name, ImportOutcome::Skipped, why)));
-        results.sort_by(|one, other| one.event_type.cmp(&other.event_type));
+        results.extend(skipped.map(|(name, reason)| import_result(name, ImportOutcome::Skipped, reason)));
+        results.sort_by(|left, right| left.event_type.cmp(&right.event_type));
         let token = self.propose_imports(commands, read.token, deadline).await?;
         Ok(ImportEventTypesResponse {
             results,
@@ -106,20 +106,20 @@ impl Operations {
         let (total, mut commands) = (commands.len(), commands.into_iter());
         while commands.len() > 0 {
             let saved = total - commands.len();
-            let deadline = deadline.min(Instant::now() + ANSWER_WITHIN);
+            let deadline = deadline.min(Instant::now() + CALL_TIMEOUT);
             let mut group = Vec::new();
             for command in commands.by_ref().take(COMMANDS_IN_FLIGHT) {
                 group.push(self.change_catalogue(command, deadline));
             }
             let tokens = try_join_all(group).await.map_err(|error| {
-                if let ApiError::NotAccepted { why } | ApiError::Unknown { why } = &error {
+                if let ApiError::NotAccepted { reason } | ApiError::Unknown { reason } = &error {
                     // Other commands of this import may have been applied, so report the result as unknown instead of
                     // rejected.
-                    let why = format!(
-                        "{why}; at least {saved} of {total} changes were saved, so import again to save the \
+                    let reason = format!(
+                        "{reason}; at least {saved} of {total} changes were saved, so import again to save the \
                              rest"
                     );
-                    return ApiError::Unknown { why };
+                    return ApiError::Unknown { reason };
                 }
                 error
             })?;
@@ -132,10 +132,10 @@ impl Operations {
     }
 }
 
-fn result(event_type: String, outcome: ImportOutcome, why: String) -> ImportedEventType {
+fn import_result(event_type: String, outcome: ImportOutcome, reason: String) -> ImportedEventType {
     ImportedEventType {
         event_type,
         outcome: outcome.into(),
-        why,
+        why: reason,
     }
 }

@@ -3,8 +3,8 @@
 use pushrail_model::event::EventType;
 use serde_json::{Map, Value};
 
-use crate::operations::event_types::definition::Definition;
-use crate::operations::event_types::references::References;
+use crate::operations::event_types::definition::EventTypeDefinition;
+use crate::operations::event_types::references::RefResolver;
 
 /// The operations of a path item, in the order in which they are preferred.
 const METHODS: [&str; 5] = ["post", "put", "patch", "get", "delete"];
@@ -12,7 +12,7 @@ const METHODS: [&str; 5] = ["post", "put", "patch", "get", "delete"];
 const NESTED_MAX: usize = 64;
 
 /// Returns the key and the path item of each webhook. OpenAPI 3.0 documents use the extension `x-webhooks`.
-pub(super) fn webhooks(root: &Value) -> Result<Vec<(&String, &Value)>, String> {
+pub(super) fn find_webhooks(root: &Value) -> Result<Vec<(&String, &Value)>, String> {
     let section = |name: &str| root.get(name).and_then(Value::as_object);
     let (standard, extension) = (section("webhooks"), section("x-webhooks"));
     let is_new = |key: &String| standard.is_none_or(|standard| !standard.contains_key(key));
@@ -28,66 +28,72 @@ pub(super) fn webhooks(root: &Value) -> Result<Vec<(&String, &Value)>, String> {
 }
 
 /// Reads the webhooks of one document.
-pub(super) struct Reader<'a> {
-    references: References<'a>,
+pub(super) struct WebhookReader<'a> {
+    references: RefResolver<'a>,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> WebhookReader<'a> {
     pub(super) fn new(root: &'a Value) -> Self {
         Self {
-            references: References::new(root),
+            references: RefResolver::new(root),
         }
     }
 
     /// Returns the name and the content of a webhook. The name is the webhook's key, which some documents write like a
     /// path, with a leading slash. If the key is not a valid event type, the operation's id is used instead.
-    pub(super) fn webhook(&mut self, key: &str, item: &'a Value) -> (String, Result<Definition, String>) {
-        let item = match self.references.chain(item) {
+    pub(super) fn read_webhook(
+        &mut self,
+        key: &str,
+        item: &'a Value,
+    ) -> (String, Result<EventTypeDefinition, String>) {
+        let item = match self.references.resolve_chain(item) {
             Ok(item) => item,
-            Err(why) => return (key.to_owned(), Err(why)),
+            Err(reason) => return (key.to_owned(), Err(reason)),
         };
-        let Some(operation) = METHODS.iter().find_map(|method| member(&item, method)) else {
+        let Some(operation) = METHODS.iter().find_map(|method| find_member(&item, method)) else {
             return (key.to_owned(), Err("has no operation, such as `post`".to_owned()));
         };
         let id = operation["operationId"].as_str();
-        if let Err(why) = self.references.spend(id.map_or(0, str::len)) {
-            return (key.to_owned(), Err(why));
+        if let Err(reason) = self.references.charge_bytes(id.map_or(0, str::len)) {
+            return (key.to_owned(), Err(reason));
         }
         let mut names = [Some(key.trim_start_matches('/')), id].into_iter().flatten();
         let name = names
             .find(|name| name.parse::<EventType>().is_ok())
             .unwrap_or(key);
-        (name.to_owned(), self.definition(name, &item, operation))
+        (name.to_owned(), self.read_definition(name, &item, operation))
     }
 
-    fn definition(
+    fn read_definition(
         &mut self,
         name: &str,
         item: &[&'a Value],
         operation: &'a Value,
-    ) -> Result<Definition, String> {
-        let body = self.references.chain(&operation["requestBody"])?;
+    ) -> Result<EventTypeDefinition, String> {
+        let body = self.references.resolve_chain(&operation["requestBody"])?;
         // Many webhooks can refer to the same objects, so everything that is read from those objects counts against the
         // import's work limit.
         for object in [operation].iter().chain(item).chain(&body) {
-            self.references.charge(&object["summary"])?;
-            self.references.charge(&object["description"])?;
+            self.references.charge_value(&object["summary"])?;
+            self.references.charge_value(&object["description"])?;
         }
-        let content = member(&body, "content").and_then(Value::as_object);
+        let content = find_member(&body, "content").and_then(Value::as_object);
         for media_type in content.into_iter().flat_map(Map::keys) {
-            self.references.spend(media_type.len())?;
+            self.references.charge_bytes(media_type.len())?;
         }
-        let media = content.and_then(json_media).unwrap_or(&Value::Null);
-        let schema = self.references.bundle(&media["schema"])?;
-        let example = self.example(name, media)?;
+        let media = content.and_then(select_json_media_type).unwrap_or(&Value::Null);
+        let schema = self.references.bundle_schema(&media["schema"])?;
+        let example = self.find_example(name, media)?;
         // If the example is a string that contains a JSON object or array, use the parsed value as the payload.
         let text = example
             .as_str()
             .and_then(|text| pushrail_model::json::parse(text).ok());
         let structured = text.filter(|parsed| parsed.is_object() || parsed.is_array());
         let described: [&[&Value]; 4] = [&[operation], item, &body, &[&schema]];
-        let description = described.into_iter().find_map(|chain| description(name, chain));
-        Definition::new(
+        let description = described
+            .into_iter()
+            .find_map(|chain| build_description(name, chain));
+        EventTypeDefinition::new(
             description.unwrap_or_default(),
             &schema,
             structured.as_ref().unwrap_or(example),
@@ -98,12 +104,12 @@ impl<'a> Reader<'a> {
     /// Returns the example of a media type, or otherwise that of its schema. Among named examples, it prefers the one
     /// that is named after the event type, then `default`, and then the first in alphabetical order. A named
     /// example whose reference cannot be resolved is ignored.
-    fn example(&mut self, name: &str, media: &'a Value) -> Result<&'a Value, String> {
+    fn find_example(&mut self, name: &str, media: &'a Value) -> Result<&'a Value, String> {
         let mut chain = vec![media];
         let mut next = Some(&media["schema"]);
         while let Some(schema) = next.filter(|_| chain.len() <= NESTED_MAX) {
-            let links = self.references.chain(schema)?;
-            next = links.iter().copied().find_map(only_part);
+            let links = self.references.resolve_chain(schema)?;
+            next = links.iter().copied().find_map(unwrap_single_schema);
             chain.extend(links);
         }
         for holder in chain {
@@ -113,8 +119,8 @@ impl<'a> Reader<'a> {
                 let preferred = [name, "default"].into_iter().filter_map(|name| named.get(name));
                 for example in preferred.chain(named.values()) {
                     // The work limit still ends the search, although the next line ignores errors.
-                    self.references.spend(0)?;
-                    let example = self.references.follow(example).unwrap_or(&Value::Null);
+                    self.references.charge_bytes(0)?;
+                    let example = self.references.resolve(example).unwrap_or(&Value::Null);
                     found = example.get("value").or(example.get("dataValue"));
                     if found.is_some() {
                         break;
@@ -124,8 +130,8 @@ impl<'a> Reader<'a> {
             if let Some(found) = found {
                 // OpenAPI treats an example as literal data, but many documents put a reference there, so try to
                 // resolve it.
-                let found = self.references.follow(found).unwrap_or(found);
-                return self.references.charge(found).map(|()| found);
+                let found = self.references.resolve(found).unwrap_or(found);
+                return self.references.charge_value(found).map(|()| found);
             }
         }
         Ok(&Value::Null)
@@ -134,12 +140,12 @@ impl<'a> Reader<'a> {
 
 /// Returns a member of the first object that has it in a chain of references. A member next to `$ref` thus overrides
 /// that of the reference's target.
-fn member<'a>(chain: &[&'a Value], name: &str) -> Option<&'a Value> {
+fn find_member<'a>(chain: &[&'a Value], name: &str) -> Option<&'a Value> {
     chain.iter().copied().find_map(|object| object.get(name))
 }
 
 /// Returns the schema that `schema` wraps, if its `allOf`, `oneOf` or `anyOf` has a single entry.
-fn only_part(schema: &Value) -> Option<&Value> {
+fn unwrap_single_schema(schema: &Value) -> Option<&Value> {
     let mut lists = ["allOf", "oneOf", "anyOf"]
         .into_iter()
         .filter_map(|name| schema[name].as_array());
@@ -147,7 +153,7 @@ fn only_part(schema: &Value) -> Option<&Value> {
 }
 
 /// Returns the media type that describes a JSON payload, or the first one if none does.
-fn json_media(content: &Map<String, Value>) -> Option<&Value> {
+fn select_json_media_type(content: &Map<String, Value>) -> Option<&Value> {
     let other = || {
         content
             .iter()
@@ -161,10 +167,10 @@ fn json_media(content: &Map<String, Value>) -> Option<&Value> {
 }
 
 /// Joins an object's summary and description as paragraphs. Either is omitted if it only repeats the event type's name.
-fn description(event_type: &str, chain: &[&Value]) -> Option<String> {
+fn build_description(event_type: &str, chain: &[&Value]) -> Option<String> {
     let texts = ["summary", "description"]
         .into_iter()
-        .filter_map(|name| member(chain, name)?.as_str());
+        .filter_map(|name| find_member(chain, name)?.as_str());
     let texts = texts
         .map(str::trim)
         .filter(|text| !text.is_empty() && *text != event_type);

@@ -25,7 +25,7 @@ const MAP_KEYWORDS: [&str; 3] = ["properties", "patternProperties", "dependentSc
 const DROPPED_KEYWORDS: [&str; 5] = ["$id", "$anchor", "$dynamicAnchor", "$defs", "definitions"];
 
 /// Resolves references within one document. A *resource* is the document itself, or a schema that has an `$id`.
-pub(super) struct References<'a> {
+pub(super) struct RefResolver<'a> {
     root: &'a Value,
     /// The resources by their `$id`.
     resources: BTreeMap<&'a str, &'a Value>,
@@ -38,22 +38,22 @@ pub(super) struct References<'a> {
 
 /// The definitions that one schema needs.
 #[derive(Default)]
-struct Definitions<'a> {
+struct BundledDefinitions<'a> {
     /// The address of the schema that is being bundled.
     outermost: usize,
     /// The name in `$defs` of each target that was seen, by the target's address.
     names: BTreeMap<usize, String>,
-    taken: BTreeSet<String>,
+    used_names: BTreeSet<String>,
     /// The definitions that still have to be copied, with their names.
     pending: Vec<(String, &'a Value)>,
 }
 
 /// Returns the address of a part of the document, which distinguishes it from equal parts elsewhere.
-fn address<T: ?Sized>(part: &T) -> usize {
+fn memory_address<T: ?Sized>(part: &T) -> usize {
     std::ptr::from_ref(part).addr()
 }
 
-impl<'a> References<'a> {
+impl<'a> RefResolver<'a> {
     pub(super) fn new(root: &'a Value) -> Self {
         let mut references = Self {
             root,
@@ -62,14 +62,14 @@ impl<'a> References<'a> {
             enclosing: BTreeMap::new(),
             work_bytes: 0,
         };
-        references.index(root, root);
+        references.build_index(root, root);
         references
     }
 
     /// Records the resources, anchors and local references in `value`. The parser limits the depth of the recursion.
-    fn index(&mut self, value: &'a Value, mut resource: &'a Value) {
+    fn build_index(&mut self, value: &'a Value, mut resource: &'a Value) {
         if let Some(text) = value.as_str().filter(|text| text.starts_with('#')) {
-            self.enclosing.insert(address(text), resource);
+            self.enclosing.insert(memory_address(text), resource);
         }
         let id = value["$id"].as_str();
         if let Some(id) = id.filter(|id| !id.starts_with('#')) {
@@ -80,22 +80,24 @@ impl<'a> References<'a> {
         let older = id.and_then(|id| id.strip_prefix('#'));
         let anchors = [value["$anchor"].as_str(), value["$dynamicAnchor"].as_str(), older];
         for anchor in anchors.into_iter().flatten() {
-            self.anchors.entry((address(resource), anchor)).or_insert(value);
+            self.anchors
+                .entry((memory_address(resource), anchor))
+                .or_insert(value);
         }
         let members = value.as_object().into_iter().flat_map(Map::values);
         for inner in members.chain(value.as_array().into_iter().flatten()) {
-            self.index(inner, resource);
+            self.build_index(inner, resource);
         }
     }
 
     /// Returns the value that `value` refers to, or `value` itself if it is not a reference.
-    pub(super) fn follow(&mut self, value: &'a Value) -> Result<&'a Value, String> {
-        Ok(self.chain(value)?.pop().unwrap_or(value))
+    pub(super) fn resolve(&mut self, value: &'a Value) -> Result<&'a Value, String> {
+        Ok(self.resolve_chain(value)?.pop().unwrap_or(value))
     }
 
     /// Returns `value`, followed by each value that its chain of references leads to.
-    pub(super) fn chain(&mut self, mut value: &'a Value) -> Result<Vec<&'a Value>, String> {
-        self.spend(0)?;
+    pub(super) fn resolve_chain(&mut self, mut value: &'a Value) -> Result<Vec<&'a Value>, String> {
+        self.charge_bytes(0)?;
         let mut chain = vec![value];
         while let Some(reference) = value["$ref"].as_str() {
             if chain.len() > CHAIN_MAX {
@@ -103,25 +105,25 @@ impl<'a> References<'a> {
                     "`{reference}` is part of a chain that is circular or has more than {CHAIN_MAX} references"
                 ));
             }
-            value = self.target(reference)?;
+            value = self.find_target(reference)?;
             chain.push(value);
         }
         Ok(chain)
     }
 
     /// Returns a copy of `schema` that contains everything that it refers to.
-    pub(super) fn bundle(&mut self, mut schema: &'a Value) -> Result<Value, String> {
-        let mut definitions = Definitions::default();
+    pub(super) fn bundle_schema(&mut self, mut schema: &'a Value) -> Result<Value, String> {
+        let mut definitions = BundledDefinitions::default();
         // If the schema is only a reference, use its target as the root. Further references to that target then become
         // `#`.
         let is_only_reference = schema.as_object().is_some_and(|members| members.len() == 1);
         if let Some(reference) = schema["$ref"].as_str().filter(|_| is_only_reference) {
-            schema = self.target(reference)?;
-            definitions.names.insert(address(schema), String::new());
+            schema = self.find_target(reference)?;
+            definitions.names.insert(memory_address(schema), String::new());
         }
-        definitions.outermost = address(schema);
+        definitions.outermost = memory_address(schema);
         let start = self.work_bytes;
-        let mut bundled = self.copy(schema, &mut definitions)?;
+        let mut bundled = self.copy_schema(schema, &mut definitions)?;
         let mut copied = Map::new();
         while let Some((name, target)) = definitions.pending.pop() {
             // The work counted for a schema is at most a few times the size of its text, so a schema that exceeds this
@@ -131,7 +133,7 @@ impl<'a> References<'a> {
                     "schema: has more than {EVENT_TYPE_SCHEMA_BYTES_MAX} bytes, which is the limit"
                 ));
             }
-            copied.insert(name, self.copy(target, &mut definitions)?);
+            copied.insert(name, self.copy_schema(target, &mut definitions)?);
         }
         if let Some(members) = bundled.as_object_mut().filter(|_| !copied.is_empty()) {
             members.insert("$defs".to_owned(), Value::Object(copied));
@@ -140,21 +142,21 @@ impl<'a> References<'a> {
     }
 
     /// Counts a value that is about to be copied against the work limit of the import.
-    pub(super) fn charge(&mut self, value: &Value) -> Result<(), String> {
-        self.spend(value.as_str().map_or(0, str::len))?;
+    pub(super) fn charge_value(&mut self, value: &Value) -> Result<(), String> {
+        self.charge_bytes(value.as_str().map_or(0, str::len))?;
         for (key, member) in value.as_object().into_iter().flatten() {
-            self.spend(key.len())?;
-            self.charge(member)?;
+            self.charge_bytes(key.len())?;
+            self.charge_value(member)?;
         }
         value
             .as_array()
             .into_iter()
             .flatten()
-            .try_for_each(|item| self.charge(item))
+            .try_for_each(|item| self.charge_value(item))
     }
 
     /// Counts one value with `bytes` of text against the work limit of the import.
-    pub(super) fn spend(&mut self, bytes: usize) -> Result<(), String> {
+    pub(super) fn charge_bytes(&mut self, bytes: usize) -> Result<(), String> {
         self.work_bytes += VALUE_WORK_BYTES + bytes;
         if self.work_bytes > WORK_BYTES_MAX {
             let limit = WORK_BYTES_MAX >> 20;
@@ -165,12 +167,15 @@ impl<'a> References<'a> {
         Ok(())
     }
 
-    fn target(&mut self, reference: &str) -> Result<&'a Value, String> {
-        self.spend(reference.len())?;
+    fn find_target(&mut self, reference: &str) -> Result<&'a Value, String> {
+        self.charge_bytes(reference.len())?;
         let (id, fragment) = reference.split_once('#').unwrap_or((reference, ""));
         let resources = match self.resources.get(id) {
             // Many documents refer to `#/components` from inside a schema with an `$id`, so try the document too.
-            _ if id.is_empty() => [self.enclosing.get(&address(reference)).copied(), Some(self.root)],
+            _ if id.is_empty() => [
+                self.enclosing.get(&memory_address(reference)).copied(),
+                Some(self.root),
+            ],
             Some(resource) => [Some(*resource), None],
             None => {
                 return Err(format!(
@@ -182,51 +187,58 @@ impl<'a> References<'a> {
         let target = resources.into_iter().flatten().find_map(|resource| {
             resource
                 .pointer(&pointer)
-                .or_else(|| self.anchor(address(resource), fragment))
+                .or_else(|| self.find_anchor(memory_address(resource), fragment))
         });
         target.ok_or_else(|| format!("`{reference}` is not in the document"))
     }
 
-    fn anchor(&self, resource: usize, name: &str) -> Option<&'a Value> {
+    fn find_anchor(&self, resource: usize, name: &str) -> Option<&'a Value> {
         self.anchors.get(&(resource, name)).copied()
     }
 
     /// Copies a schema or a list of schemas. The recursion follows only the document's own nesting, which its parser
     /// limits.
-    fn copy(&mut self, schema: &'a Value, definitions: &mut Definitions<'a>) -> Result<Value, String> {
+    fn copy_schema(
+        &mut self,
+        schema: &'a Value,
+        definitions: &mut BundledDefinitions<'a>,
+    ) -> Result<Value, String> {
         if let Some(items) = schema.as_array() {
-            self.spend(0)?;
-            return items.iter().map(|item| self.copy(item, definitions)).collect();
+            self.charge_bytes(0)?;
+            return items
+                .iter()
+                .map(|item| self.copy_schema(item, definitions))
+                .collect();
         }
         let Some(members) = schema.as_object() else {
-            return self.charge(schema).map(|()| schema.clone());
+            return self.charge_value(schema).map(|()| schema.clone());
         };
-        self.spend(0)?;
+        self.charge_bytes(0)?;
         let mut copy = Map::new();
         for (keyword, value) in members {
-            self.spend(keyword.len())?;
+            self.charge_bytes(keyword.len())?;
             let word = keyword.as_str();
             let value = if DROPPED_KEYWORDS.contains(&word) {
                 continue;
             } else if DATA_KEYWORDS.contains(&word) || word.starts_with("x-") {
-                self.charge(value).map(|()| value.clone())?
+                self.charge_value(value).map(|()| value.clone())?
             } else if let ("$ref", Some(reference)) = (word, value.as_str()) {
-                definitions.refer(reference, self.target(reference)?)
+                definitions.rewrite_ref(reference, self.find_target(reference)?)
             } else if let ("$dynamicRef", Some(reference)) = (word, value.as_str()) {
                 // The outermost schema can override the anchor. With a pointer, `$dynamicRef` acts like `$ref`.
-                let target = self.target(reference)?;
+                let target = self.find_target(reference)?;
                 let name = reference
                     .strip_prefix('#')
                     .filter(|name| target["$dynamicAnchor"] == *name);
-                let outer = name.and_then(|name| self.anchor(definitions.outermost, name));
-                definitions.refer(reference, outer.unwrap_or(target))
+                let outer = name.and_then(|name| self.find_anchor(definitions.outermost, name));
+                definitions.rewrite_ref(reference, outer.unwrap_or(target))
             } else if let Some(named) = value
                 .as_object()
                 .filter(|_| word == "mapping" || MAP_KEYWORDS.contains(&word))
             {
-                self.copy_named(named, definitions)?
+                self.copy_schema_map(named, definitions)?
             } else {
-                self.copy(value, definitions)?
+                self.copy_schema(value, definitions)?
             };
             copy.insert(keyword.clone(), value);
         }
@@ -235,17 +247,17 @@ impl<'a> References<'a> {
 
     /// Copies a map of schemas, or a discriminator's `mapping`. The values of a `mapping` are references that are
     /// written as plain strings.
-    fn copy_named(
+    fn copy_schema_map(
         &mut self,
         named: &'a Map<String, Value>,
-        definitions: &mut Definitions<'a>,
+        definitions: &mut BundledDefinitions<'a>,
     ) -> Result<Value, String> {
         let mut copy = Map::new();
         for (name, value) in named {
-            self.spend(name.len())?;
+            self.charge_bytes(name.len())?;
             let value = match value.as_str().filter(|text| text.starts_with("#/")) {
-                Some(reference) => definitions.refer(reference, self.target(reference)?),
-                None => self.copy(value, definitions)?,
+                Some(reference) => definitions.rewrite_ref(reference, self.find_target(reference)?),
+                None => self.copy_schema(value, definitions)?,
             };
             copy.insert(name.clone(), value);
         }
@@ -253,23 +265,23 @@ impl<'a> References<'a> {
     }
 }
 
-impl<'a> Definitions<'a> {
+impl<'a> BundledDefinitions<'a> {
     /// Returns the reference that replaces `reference` in the bundled schema.
-    fn refer(&mut self, reference: &str, target: &'a Value) -> Value {
+    fn rewrite_ref(&mut self, reference: &str, target: &'a Value) -> Value {
         let Self {
             names,
-            taken,
+            used_names,
             pending,
             ..
         } = self;
-        let name = names.entry(address(target)).or_insert_with(|| {
+        let name = names.entry(memory_address(target)).or_insert_with(|| {
             let last = reference.rsplit('/').next().unwrap_or_default();
-            let is_plain = |letter: &char| letter.is_ascii_alphanumeric() || "._-".contains(*letter);
+            let is_plain = |character: &char| character.is_ascii_alphanumeric() || "._-".contains(*character);
             let mut name: String = last.chars().filter(is_plain).collect();
-            while name.is_empty() || taken.contains(&name) {
-                name = format!("{name}_{}", taken.len());
+            while name.is_empty() || used_names.contains(&name) {
+                name = format!("{name}_{}", used_names.len());
             }
-            taken.insert(name.clone());
+            used_names.insert(name.clone());
             pending.push((name.clone(), target));
             name
         });

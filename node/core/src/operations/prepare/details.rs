@@ -7,32 +7,36 @@ use pushrail_model::time::Timestamp;
 
 use crate::convert;
 use crate::operations::error::FieldError;
-use crate::operations::settings::validator::check_texts;
+use crate::operations::settings::validator::validate_string_map;
 
 /// The latest accepted time: the end of the year 9999, which is the last year that date formats support.
-const LAST: Timestamp = Timestamp(253_402_300_799_999_999);
+const TIMESTAMP_MAX: Timestamp = Timestamp(253_402_300_799_999_999);
 
 /// Validates and returns an event's optional fields. `now` is the time on the replicated state's clock.
-pub(super) fn details(event: &NewEvent, now: Timestamp, errors: &mut Vec<FieldError>) -> EventDetails {
-    check_texts("attributes", &event.attributes, errors);
+pub(super) fn validate_details(
+    event: &NewEvent,
+    now: Timestamp,
+    errors: &mut Vec<FieldError>,
+) -> EventDetails {
+    validate_string_map("attributes", &event.attributes, errors);
     let key = &event.ordering_key;
     if key.len() > ORDERING_KEY_BYTES_MAX || key.chars().any(char::is_control) {
-        let why = format!(
+        let reason = format!(
             "must be at most {ORDERING_KEY_BYTES_MAX} bytes and contain no control characters, got {} bytes",
             key.len()
         );
-        errors.push(FieldError::new("ordering_key", why));
+        errors.push(FieldError::new("ordering_key", reason));
     }
-    let mut moment = |field: &str, at: Option<&prost_types::Timestamp>| {
+    let mut parse_timestamp = |field: &str, at: Option<&prost_types::Timestamp>| {
         let at = at.map(convert::moment_of)?;
-        if at > LAST {
+        if at > TIMESTAMP_MAX {
             errors.push(FieldError::new(field, "must not be later than the year 9999"));
         }
         Some(at)
     };
-    let time = moment("time", event.time.as_ref());
-    let deliver_at = moment("deliver_at", event.deliver_at.as_ref());
-    let expires_at = moment("expires_at", event.expires_at.as_ref());
+    let time = parse_timestamp("time", event.time.as_ref());
+    let deliver_at = parse_timestamp("deliver_at", event.deliver_at.as_ref());
+    let expires_at = parse_timestamp("expires_at", event.expires_at.as_ref());
     if deliver_at.is_some_and(|at| at > now.plus(DELIVER_AHEAD_MAX)) {
         errors.push(FieldError::new(
             "deliver_at",
@@ -40,8 +44,8 @@ pub(super) fn details(event: &NewEvent, now: Timestamp, errors: &mut Vec<FieldEr
         ));
     }
     if expires_at.is_some_and(|at| at <= deliver_at.unwrap_or(now).max(now)) {
-        let why = "must be in the future and later than `deliver_at`, or the event would never be sent";
-        errors.push(FieldError::new("expires_at", why));
+        let reason = "must be in the future and later than `deliver_at`, or the event would never be sent";
+        errors.push(FieldError::new("expires_at", reason));
     }
     EventDetails {
         attributes: event.attributes.clone(),
@@ -59,20 +63,20 @@ mod tests {
 
     const NOW: Timestamp = Timestamp(1_800_000_000_000_000);
 
-    fn at(seconds_ahead: i64) -> Option<prost_types::Timestamp> {
+    fn seconds_from_now(seconds_ahead: i64) -> Option<prost_types::Timestamp> {
         Some(prost_types::Timestamp {
             seconds: 1_800_000_000 + seconds_ahead,
             nanos: 0,
         })
     }
 
-    fn fields(event: &NewEvent) -> Vec<String> {
+    fn invalid_fields(event: &NewEvent) -> Vec<String> {
         let mut errors = Vec::new();
-        details(event, NOW, &mut errors);
+        validate_details(event, NOW, &mut errors);
         errors.into_iter().map(|errors| errors.field).collect()
     }
 
-    fn with(pairs: &[(&str, &str)]) -> NewEvent {
+    fn event_with_attributes(pairs: &[(&str, &str)]) -> NewEvent {
         let pairs = pairs.iter();
         NewEvent {
             attributes: pairs
@@ -83,28 +87,28 @@ mod tests {
     }
 
     #[test]
-    fn what_is_within_the_limits_is_taken() {
+    fn accepts_details_within_limits() {
         let event = NewEvent {
             ordering_key: "customer 7".to_owned(),
-            time: at(-86_400 * 365),
-            deliver_at: at(60),
-            expires_at: at(3600),
-            ..with(&[("source", "shop.de/käse"), ("order_id", "")])
+            time: seconds_from_now(-86_400 * 365),
+            deliver_at: seconds_from_now(60),
+            expires_at: seconds_from_now(3600),
+            ..event_with_attributes(&[("source", "shop.de/käse"), ("order_id", "")])
         };
 
-        assert_eq!(fields(&event), [""; 0]);
+        assert_eq!(invalid_fields(&event), [""; 0]);
     }
 
     #[test]
-    fn what_is_beyond_them_is_named() {
+    fn reports_details_over_limits() {
         let many: Vec<String> = (0..33).map(|number| format!("a{number}")).collect();
         let many: Vec<(&str, &str)> = many.iter().map(|name| (name.as_str(), "")).collect();
         for (event, field) in [
-            (with(&[("order id", "1")]), "attributes.order id"),
-            (with(&[("", "1")]), "attributes."),
-            (with(&[("a", &"x".repeat(513))]), "attributes.a"),
-            (with(&[("a", "line\nbreak")]), "attributes.a"),
-            (with(&many), "attributes"),
+            (event_with_attributes(&[("order id", "1")]), "attributes.order id"),
+            (event_with_attributes(&[("", "1")]), "attributes."),
+            (event_with_attributes(&[("a", &"x".repeat(513))]), "attributes.a"),
+            (event_with_attributes(&[("a", "line\nbreak")]), "attributes.a"),
+            (event_with_attributes(&many), "attributes"),
             (
                 NewEvent {
                     ordering_key: "x".repeat(129),
@@ -114,28 +118,28 @@ mod tests {
             ),
             (
                 NewEvent {
-                    deliver_at: at(86_400 * 31),
+                    deliver_at: seconds_from_now(86_400 * 31),
                     ..NewEvent::default()
                 },
                 "deliver_at",
             ),
             (
                 NewEvent {
-                    expires_at: at(-1),
+                    expires_at: seconds_from_now(-1),
                     ..NewEvent::default()
                 },
                 "expires_at",
             ),
             (
                 NewEvent {
-                    deliver_at: at(60),
-                    expires_at: at(60),
+                    deliver_at: seconds_from_now(60),
+                    expires_at: seconds_from_now(60),
                     ..NewEvent::default()
                 },
                 "expires_at",
             ),
         ] {
-            assert_eq!(fields(&event), [field]);
+            assert_eq!(invalid_fields(&event), [field]);
         }
     }
 }

@@ -16,21 +16,21 @@ use pushrail_scripts::ScriptEvent;
 
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
-use crate::operations::prepare::prepare;
-use crate::operations::{Operations, filters};
+use crate::operations::prepare::prepare_event;
+use crate::operations::{ApiOperations, filters};
 use crate::transform;
 
 /// The maximum total size of the recent payloads that a preview uses.
 const RECENT_BYTES_MAX: u32 = 8 * 1024 * 1024;
 
 /// Returns the sample event that the caller provided or selected by id.
-pub(super) async fn chosen(
-    operations: &Operations,
+pub(super) async fn from_request(
+    operations: &ApiOperations,
     tenant: &TenantId,
     sample: SampleEvent,
 ) -> Result<ScriptEvent, ApiError> {
     if sample.event.is_empty() {
-        let given = NewEvent {
+        let sample = NewEvent {
             tenant: tenant.to_string(),
             event_type: sample.event_type,
             content_type: sample.content_type,
@@ -39,9 +39,9 @@ pub(super) async fn chosen(
             ..NewEvent::default()
         };
         let now = operations.replica().lease().state_now();
-        let prepared =
-            prepare(given, operations.inner.limits.payload_bytes_max, 0, now).map_err(ApiError::Invalid)?;
-        return Ok(filters::script_event(&prepared, now));
+        let prepared = prepare_event(sample, operations.inner.limits.payload_bytes_max, 0, now)
+            .map_err(ApiError::Invalid)?;
+        return Ok(filters::to_script_event(&prepared, now));
     }
     let id: EventId = parse::id("sample.event", &sample.event)?;
     let query = move |view: &dyn StoreReader, tenant: &Tenant| match Partition::for_tenant(&tenant.id)
@@ -55,7 +55,7 @@ pub(super) async fn chosen(
         object_type: ObjectType::Event,
         id: sample.event,
     })?;
-    readable(&found).ok_or_else(|| {
+    to_script_event(&found).ok_or_else(|| {
         ApiError::invalid(
             "sample.event",
             format!("the payload of {id} is encrypted or has been deleted: provide a sample payload instead"),
@@ -65,7 +65,7 @@ pub(super) async fn chosen(
 
 /// Returns the tenant's recent events whose payloads are readable, newest first. Also returns how many recent events
 /// there are in total, and how many of them have unreadable payloads.
-pub(super) fn recent(
+pub(super) fn read_recent(
     view: &dyn StoreReader,
     tenant: &Tenant,
 ) -> Result<(Vec<ScriptEvent>, RecentEvents), StoreError> {
@@ -76,12 +76,12 @@ pub(super) fn recent(
     let (mut counted, mut bytes) = (RecentEvents::default(), 0);
     let show = |event: Event| {
         bytes += event.new.payload.plain_bytes;
-        (bytes <= RECENT_BYTES_MAX).then(|| readable(&event))
+        (bytes <= RECENT_BYTES_MAX).then(|| to_script_event(&event))
     };
-    let of = (Partition::for_tenant(&tenant.id), tenant.number);
+    let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
     let page = events::list(
         view,
-        of,
+        tenant_key,
         &events::EventFilter::default(),
         Direction::Descending,
         None,
@@ -95,7 +95,7 @@ pub(super) fn recent(
     Ok((page.rows.into_iter().flatten().collect(), counted))
 }
 
-fn readable(event: &Event) -> Option<ScriptEvent> {
+fn to_script_event(event: &Event) -> Option<ScriptEvent> {
     let payload = payload::decompress(&event.new.payload).ok()?;
-    Some(transform::script_event(event, payload))
+    Some(transform::to_script_event(event, payload))
 }

@@ -22,24 +22,24 @@ use super::*;
 
 /// A cluster with one state in memory, and a node whose view of it may lag behind.
 #[derive(Default)]
-struct Cluster {
-    inner: Mutex<Inner>,
+struct FakeCluster {
+    inner: Mutex<FakeClusterState>,
 }
 
 #[derive(Default)]
-struct Inner {
+struct FakeClusterState {
     state: MemoryStore,
-    seen: MemoryStore,
+    node_view: MemoryStore,
     index: u64,
     lags: bool,
     /// Commands that other clients issue concurrently. One is applied just before each proposal.
-    between: Vec<Command>,
+    concurrent: Vec<Command>,
     /// If set, proposals fail with this error, which simulates the loss of the quorum.
     broken: Option<ProposeError>,
     proposals: usize,
 }
 
-impl Inner {
+impl FakeClusterState {
     fn apply(&mut self, command: Command) -> (Response, LogIndex) {
         self.index += 1;
         let entry = Entry {
@@ -58,79 +58,79 @@ impl Inner {
         let mut applied = apply(&mut txn, &entry).unwrap();
         let changes = txn.into_changes();
         self.state.commit(&changes);
-        let Some(BatchResult::Applied(mut answers)) = applied.results.pop() else {
+        let Some(BatchResult::Applied(mut responses)) = applied.results.pop() else {
             panic!("retired");
         };
-        (answers.responses.remove(0), LogIndex(self.index))
+        (responses.responses.remove(0), LogIndex(self.index))
     }
 }
 
-impl Cluster {
-    fn formed() -> Self {
+impl FakeCluster {
+    fn new_initialized() -> Self {
         let cluster = Self::default();
-        cluster.change(Command::InitCluster(InitCluster {
+        cluster.apply_external(Command::InitCluster(InitCluster {
             cluster: 1,
             hash_key: 42,
             format: 1,
         }));
-        cluster.change(tenant("acme"));
-        cluster.change(destination("hook"));
-        cluster.change(route("all", "**"));
+        cluster.apply_external(put_tenant("acme"));
+        cluster.apply_external(put_destination("hook"));
+        cluster.apply_external(put_route("all", "**"));
         cluster
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Inner> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, FakeClusterState> {
         self.inner.lock().unwrap()
     }
 
     /// Applies a command as if another client had issued it.
-    fn change(&self, command: Command) {
+    fn apply_external(&self, command: Command) {
         let mut inner = self.lock();
         inner.apply(command);
         if !inner.lags {
-            inner.seen = inner.state.clone();
+            inner.node_view = inner.state.clone();
         }
     }
 
-    async fn publish(&self, events: Vec<v1::NewEvent>) -> Vec<Result<Accepted, ApiError>> {
-        self.publish_in(None, events).await
+    async fn publish(&self, events: Vec<v1::NewEvent>) -> Vec<Result<AcceptedEvent, ApiError>> {
+        self.publish_with_trace(None, events).await
     }
 
-    async fn publish_in(
+    async fn publish_with_trace(
         &self,
         trace: Option<Arc<TraceContext>>,
         events: Vec<v1::NewEvent>,
-    ) -> Vec<Result<Accepted, ApiError>> {
-        let publisher = Publisher {
+    ) -> Vec<Result<AcceptedEvent, ApiError>> {
+        let publisher = EventPublisher {
             log: self,
             node: NodeId(2),
             limits: OperationLimits {
                 payload_bytes_max: 1000,
             },
-            routing: &RoutingTables::default(),
-            quotas: &Quotas::default(),
+            routing: &RoutingCache::default(),
+            quotas: &QuotaChecker::default(),
             hash_key: &OnceLock::new(),
             are_notices: false,
             trace,
             scripts: &ScriptRunner::default(),
             keyring: &Keyring::default(),
         };
-        publisher.publish(events, Instant::now() + ANSWER_WITHIN).await
+        publisher.publish(events, Instant::now() + PUBLISH_TIMEOUT).await
     }
 }
 
-impl Log for Cluster {
+impl ReplicatedLog for FakeCluster {
     type View = MemoryStore;
 
     fn view(&self) -> MemoryStore {
-        self.lock().seen.clone()
+        self.lock().node_view.clone()
     }
 
     fn now(&self) -> Timestamp {
         Timestamp(self.lock().index * 1_000_000)
     }
 
-    fn announce(&self) -> impl Send {}
+    fn announce_proposal(&self) -> impl Send {}
 
     async fn propose(&self, command: Command) -> Result<AppliedProposal, ProposeError> {
         let mut inner = self.lock();
@@ -138,12 +138,12 @@ impl Log for Cluster {
         if let Some(error) = &inner.broken {
             return Err(error.clone());
         }
-        if let Some(between) = inner.between.pop() {
-            inner.apply(between);
+        if let Some(concurrent) = inner.concurrent.pop() {
+            inner.apply(concurrent);
         }
         let (response, index) = inner.apply(command);
         if !inner.lags {
-            inner.seen = inner.state.clone();
+            inner.node_view = inner.state.clone();
         }
         Ok(AppliedProposal {
             response,
@@ -158,7 +158,7 @@ impl Log for Cluster {
 
     async fn await_applied(&self, _index: LogIndex, _within: Duration) -> Result<(), ReadError> {
         let mut inner = self.lock();
-        inner.seen = inner.state.clone();
+        inner.node_view = inner.state.clone();
         Ok(())
     }
 
@@ -169,12 +169,12 @@ impl Log for Cluster {
                 reason: "the quorum is gone".to_owned(),
             });
         }
-        inner.seen = inner.state.clone();
+        inner.node_view = inner.state.clone();
         Ok(())
     }
 }
 
-fn tenant(id: &str) -> Command {
+fn put_tenant(id: &str) -> Command {
     Command::PutTenant(PutTenant {
         id: id.parse().unwrap(),
         description: String::new(),
@@ -187,7 +187,7 @@ fn tenant(id: &str) -> Command {
     })
 }
 
-fn destination(id: &str) -> Command {
+fn put_destination(id: &str) -> Command {
     Command::PutDestination(PutDestination {
         tenant: "acme".parse().unwrap(),
         id: id.parse().unwrap(),
@@ -205,7 +205,7 @@ fn destination(id: &str) -> Command {
     })
 }
 
-fn route(id: &str, pattern: &str) -> Command {
+fn put_route(id: &str, pattern: &str) -> Command {
     Command::PutRoute(PutRoute {
         tenant: "acme".parse().unwrap(),
         id: id.parse().unwrap(),
@@ -227,13 +227,13 @@ fn event(tenant: &str) -> v1::NewEvent {
     }
 }
 
-fn not_found(tenant: &str) -> Result<Accepted, ApiError> {
-    Err(unknown_tenant(&tenant.parse().unwrap()))
+fn tenant_not_found(tenant: &str) -> Result<AcceptedEvent, ApiError> {
+    Err(unknown_tenant_error(&tenant.parse().unwrap()))
 }
 
 #[tokio::test]
-async fn an_event_is_routed_kept_and_acknowledged() {
-    let cluster = Cluster::formed();
+async fn routes_stores_and_acknowledges_event() {
+    let cluster = FakeCluster::new_initialized();
 
     let results = cluster.publish(vec![event("acme")]).await;
 
@@ -243,9 +243,9 @@ async fn an_event_is_routed_kept_and_acknowledged() {
 }
 
 #[tokio::test]
-async fn each_event_of_a_batch_has_its_own_result_in_order() {
-    let cluster = Cluster::formed();
-    cluster.change(tenant("globex"));
+async fn batch_returns_results_in_order() {
+    let cluster = FakeCluster::new_initialized();
+    cluster.apply_external(put_tenant("globex"));
     let keyed = |payload: &'static [u8]| v1::NewEvent {
         idempotency_key: "k".to_owned(),
         payload: Bytes::from_static(payload),
@@ -270,7 +270,7 @@ async fn each_event_of_a_batch_has_its_own_result_in_order() {
     assert_eq!(results[0].as_ref().unwrap().deliveries, 0);
     let first = results[1].as_ref().unwrap();
     assert!(matches!(&results[2], Err(ApiError::Invalid(errors)) if errors[0].field == "payload"));
-    assert_eq!(results[3], not_found("nobody"));
+    assert_eq!(results[3], tenant_not_found("nobody"));
     let repeat = results[4].as_ref().unwrap();
     assert_eq!((repeat.event, repeat.duplicate), (first.event, true));
     assert_eq!(results[5], Err(ApiError::KeyConflict { event: first.event }));
@@ -279,10 +279,10 @@ async fn each_event_of_a_batch_has_its_own_result_in_order() {
 }
 
 #[tokio::test]
-async fn an_event_whose_routes_have_moved_is_decided_anew() {
-    let cluster = Cluster::formed();
+async fn reroutes_event_after_route_change() {
+    let cluster = FakeCluster::new_initialized();
     cluster.lock().lags = true;
-    cluster.change(destination("second"));
+    cluster.apply_external(put_destination("second"));
 
     let results = cluster.publish(vec![event("acme")]).await;
 
@@ -291,31 +291,31 @@ async fn an_event_whose_routes_have_moved_is_decided_anew() {
 }
 
 #[tokio::test]
-async fn routes_that_move_in_every_round_end_in_a_certain_no() {
-    let cluster = Cluster::formed();
-    cluster.lock().between = (0..3).map(|n| route(&format!("r{n}"), "order.*")).collect();
+async fn constant_route_changes_reject_event() {
+    let cluster = FakeCluster::new_initialized();
+    cluster.lock().concurrent = (0..3).map(|n| put_route(&format!("r{n}"), "order.*")).collect();
 
     let results = cluster.publish(vec![event("acme")]).await;
 
     assert_eq!(results, [Err(ApiError::RoutingUnsettled)]);
-    assert_eq!(cluster.lock().proposals, ROUNDS);
+    assert_eq!(cluster.lock().proposals, ROUTING_TRIES_MAX);
 }
 
 #[tokio::test]
-async fn a_tenant_that_is_news_to_this_node_is_asked_for_once() {
-    let cluster = Cluster::formed();
+async fn unknown_tenant_triggers_one_catch_up() {
+    let cluster = FakeCluster::new_initialized();
     cluster.lock().lags = true;
-    cluster.change(tenant("globex"));
+    cluster.apply_external(put_tenant("globex"));
 
     let results = cluster.publish(vec![event("globex"), event("nobody")]).await;
 
     assert!(results[0].is_ok());
-    assert_eq!(results[1], not_found("nobody"));
+    assert_eq!(results[1], tenant_not_found("nobody"));
 }
 
 #[tokio::test]
-async fn without_a_quorum_nobody_says_that_there_is_no_such_tenant() {
-    let cluster = Cluster::formed();
+async fn no_quorum_never_reports_missing_tenant() {
+    let cluster = FakeCluster::new_initialized();
     cluster.lock().broken = Some(ProposeError::Unknown {
         reason: "cut off".to_owned(),
     });
@@ -325,7 +325,7 @@ async fn without_a_quorum_nobody_says_that_there_is_no_such_tenant() {
     assert_eq!(
         results[0],
         Err(ApiError::Unknown {
-            why: "cut off".to_owned()
+            reason: "cut off".to_owned()
         })
     );
     assert!(
@@ -335,8 +335,8 @@ async fn without_a_quorum_nobody_says_that_there_is_no_such_tenant() {
 }
 
 #[tokio::test]
-async fn before_the_cluster_is_formed_nothing_is_taken() {
-    let cluster = Cluster::default();
+async fn rejects_events_before_cluster_init() {
+    let cluster = FakeCluster::default();
 
     let results = cluster.publish(vec![event("acme"), event("acme")]).await;
 
@@ -349,9 +349,15 @@ async fn before_the_cluster_is_formed_nothing_is_taken() {
 }
 
 #[test]
-fn a_batch_waits_in_proportion_to_its_size_and_the_lag_and_a_single_event_never() {
-    let millis =
-        |lag, events| pause(Duration::from_millis(lag), events, Instant::now() + ANSWER_WITHIN).as_millis();
+fn backpressure_scales_with_batch_and_lag() {
+    let millis = |lag, events| {
+        backpressure_delay(
+            Duration::from_millis(lag),
+            events,
+            Instant::now() + PUBLISH_TIMEOUT,
+        )
+        .as_millis()
+    };
 
     assert_eq!([millis(0, 500), millis(5000, 1)], [0, 0]);
     assert_eq!(
@@ -362,8 +368,8 @@ fn a_batch_waits_in_proportion_to_its_size_and_the_lag_and_a_single_event_never(
 }
 
 #[tokio::test]
-async fn a_trace_context_is_stored_from_format_3_on_and_is_not_content() {
-    let cluster = Cluster::formed();
+async fn stores_trace_from_v3_without_hashing_it() {
+    let cluster = FakeCluster::new_initialized();
     let trace = |span_id| {
         Some(Arc::new(TraceContext {
             trace_id: 1,
@@ -379,13 +385,21 @@ async fn a_trace_context_is_stored_from_format_3_on_and_is_not_content() {
         }]
     };
 
-    let before = cluster.publish_in(trace(1), keyed("a")).await.remove(0).unwrap();
-    cluster.change(Command::RaiseFormat(RaiseFormat { format: FORMAT_V3 }));
-    let after = cluster.publish_in(trace(2), keyed("b")).await.remove(0).unwrap();
+    let before = cluster
+        .publish_with_trace(trace(1), keyed("a"))
+        .await
+        .remove(0)
+        .unwrap();
+    cluster.apply_external(Command::RaiseFormat(RaiseFormat { format: FORMAT_V3 }));
+    let after = cluster
+        .publish_with_trace(trace(2), keyed("b"))
+        .await
+        .remove(0)
+        .unwrap();
     let repeats = [
-        cluster.publish_in(trace(3), keyed("a")).await,
-        cluster.publish_in(trace(4), keyed("b")).await,
-        cluster.publish_in(None, keyed("b")).await,
+        cluster.publish_with_trace(trace(3), keyed("a")).await,
+        cluster.publish_with_trace(trace(4), keyed("b")).await,
+        cluster.publish_with_trace(None, keyed("b")).await,
     ];
 
     let view = cluster.view();

@@ -16,43 +16,43 @@ use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::convert;
-use crate::keyring::api_secret::Secret;
-use crate::operations::Operations;
+use crate::keyring::api_secret::ApiKeySecret;
+use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
-use crate::operations::settings::validator::Validator;
-use crate::operations::settings::{FENCE_WITHIN, read_back};
+use crate::operations::settings::validator::FieldValidator;
+use crate::operations::settings::{FENCE_TIMEOUT, map_read_back_error};
 
 /// How often to check whether all nodes have applied a change to a key.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-impl Operations {
+impl ApiOperations {
     /// Creates a key, and returns it with its secret. The secret is not stored.
     pub(crate) async fn create_api_key(
         &self,
         request: CreateApiKeyRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(ApiKey, Secret, ConsistencyToken), ApiError> {
-        let mut validator = Validator::default();
-        let chance = format!("{:016x}", rand::random::<u64>());
+    ) -> Result<(ApiKey, ApiKeySecret, ConsistencyToken), ApiError> {
+        let mut validator = FieldValidator::default();
+        let random = format!("{:016x}", rand::random::<u64>());
         let id: Option<ApiKeyId> =
-            validator.id_or_derived("api_key", &request.api_key, &["api key", &chance]);
-        let role = convert::role(request.role());
+            validator.parse_or_derive_id("api_key", &request.api_key, &["api key", &random]);
+        let role = convert::role_from_proto(request.role());
         if role.is_none() {
             validator.reject(
                 "role",
                 "must be admin, operator, backend, tenant, publisher, reader, metrics or backup",
             );
         }
-        let tenant = role.and_then(|role| scope(&mut validator, role, &request));
-        let description = validator.description(&request.description);
-        let ttl = validator.span("ttl", request.ttl.as_ref());
+        let tenant = role.and_then(|role| validate_scope(&mut validator, role, &request));
+        let description = validator.check_description(&request.description);
+        let ttl = validator.parse_duration("ttl", request.ttl.as_ref());
         if ttl.is_some_and(|ttl| ttl.0 == 0) {
             validator.reject("ttl", "must be greater than zero");
         }
         let (id, role) = validator.finish(id.zip(role))?;
-        let secret = Secret::generate(&id);
+        let secret = ApiKeySecret::generate(&id);
         let now = self.replica().lease().state_now();
         let key = ApiKey {
             id: id.clone(),
@@ -65,7 +65,7 @@ impl Operations {
         };
         if key.required_format() == FORMAT_V3 {
             let is_new_scope = matches!(role, Role::Publisher | Role::Reader);
-            self.require_third_format(if is_new_scope { "all_tenants" } else { "role" })?;
+            self.require_format_v3(if is_new_scope { "all_tenants" } else { "role" })?;
         }
         let command = Command::PutApiKey(PutApiKey {
             key,
@@ -73,18 +73,20 @@ impl Operations {
         });
         let proposed = self.propose(command, deadline).await?;
         if proposed.response != Response::Done {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         }
-        let answered = self
+        let queried = self
             .query(Freshness::AtLeast(proposed.token), move |view| {
                 api_keys::find(view, &id)
             })
             .await
-            .map_err(|error| read_back(error, "API key"))?;
-        let key = answered.value.ok_or(ApiError::Removed { what: "API key" })?;
+            .map_err(|error| map_read_back_error(error, "API key"))?;
+        let key = queried.value.ok_or(ApiError::Removed { resource: "API key" })?;
         // Wait until all nodes know the key, so that it works everywhere immediately. A timeout is ignored, because a
         // lagging node accepts the key a moment later.
-        self.fence_everywhere(proposed.index, deadline).await.ok();
+        self.await_applied_on_all_nodes(proposed.index, deadline)
+            .await
+            .ok();
         Ok((key, secret, proposed.token))
     }
 
@@ -101,15 +103,19 @@ impl Operations {
         });
         let proposed = self.propose(command, deadline).await?;
         if proposed.response != Response::Done {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         }
-        self.fence_everywhere(proposed.index, deadline).await?;
+        self.await_applied_on_all_nodes(proposed.index, deadline).await?;
         Ok(proposed.token)
     }
 
     /// Waits until each node has either applied `index` or lost its lease. A node without a lease accepts no API keys.
-    pub(crate) async fn fence_everywhere(&self, index: LogIndex, deadline: Instant) -> Result<(), ApiError> {
-        let until = deadline.min(Instant::now() + FENCE_WITHIN);
+    pub(crate) async fn await_applied_on_all_nodes(
+        &self,
+        index: LogIndex,
+        deadline: Instant,
+    ) -> Result<(), ApiError> {
+        let until = deadline.min(Instant::now() + FENCE_TIMEOUT);
         loop {
             let status = self.replica().cluster_status().await;
             let late = match status {
@@ -117,25 +123,25 @@ impl Operations {
                     .members
                     .into_iter()
                     .find(|member| {
-                        let knows = member
+                        let has_applied = member
                             .report
                             .as_ref()
                             .is_some_and(|(report, _)| report.fence >= index);
-                        !member.lease_expired && !knows
+                        !member.lease_expired && !has_applied
                     })
                     .map(|member| format!("node {} has not confirmed the change yet", member.node)),
                 Err(error) => Some(error.to_string()),
             };
-            let Some(why) = late else { return Ok(()) };
+            let Some(reason) = late else { return Ok(()) };
             if Instant::now() + POLL_INTERVAL >= until {
-                return Err(ApiError::FencePending { why });
+                return Err(ApiError::FencePending { reason });
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Creates the error for an unknown API key.
-    pub(crate) fn missing_api_key(id: &str) -> ApiError {
+    pub(crate) fn api_key_not_found(id: &str) -> ApiError {
         ApiError::NotFound {
             object_type: ObjectType::ApiKey,
             id: id.to_owned(),
@@ -145,8 +151,12 @@ impl Operations {
 
 /// Returns the tenant that a new key is limited to. An empty `tenant` is not enough to create a key for all tenants,
 /// because the value may come from an unset variable.
-fn scope(validator: &mut Validator, role: Role, request: &CreateApiKeyRequest) -> Option<TenantId> {
-    let (field, why) = match (role, request.tenant.as_str(), request.all_tenants) {
+fn validate_scope(
+    validator: &mut FieldValidator,
+    role: Role,
+    request: &CreateApiKeyRequest,
+) -> Option<TenantId> {
+    let (field, reason) = match (role, request.tenant.as_str(), request.all_tenants) {
         (Role::Admin | Role::Operator | Role::Backend | Role::Metrics | Role::Backup, "", _)
         | (Role::Publisher | Role::Reader, "", true) => {
             return None;
@@ -165,18 +175,18 @@ fn scope(validator: &mut Validator, role: Role, request: &CreateApiKeyRequest) -
         }
         (Role::Publisher | Role::Reader, _, true) => ("all_tenants", "cannot be combined with `tenant`"),
         (Role::Tenant | Role::Publisher | Role::Reader, tenant, false) => {
-            return validator.id("tenant", tenant);
+            return validator.parse_id("tenant", tenant);
         }
     };
-    validator.reject(field, why);
+    validator.reject(field, reason);
     None
 }
 
 /// Converts a key, without its secret.
-pub(crate) fn message(key: &ApiKey, now: Timestamp) -> v1::ApiKey {
+pub(crate) fn to_proto(key: &ApiKey, now: Timestamp) -> v1::ApiKey {
     v1::ApiKey {
         api_key: key.id.to_string(),
-        role: convert::role_message(key.role).into(),
+        role: convert::role_to_proto(key.role).into(),
         tenant: key.tenant.as_ref().map(ToString::to_string).unwrap_or_default(),
         description: key.description.clone(),
         created: convert::moment(key.created),

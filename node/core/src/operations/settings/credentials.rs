@@ -14,13 +14,13 @@ use pushrail_raft::replica::AppliedProposal;
 use tokio::time::Instant;
 
 use crate::convert;
-use crate::operations::Operations;
-use crate::operations::error::{ApiError, applied_but};
-use crate::operations::settings::lookup::Change;
-use crate::operations::settings::validator::Validator;
+use crate::operations::ApiOperations;
+use crate::operations::error::{ApiError, read_back_error};
+use crate::operations::settings::lookup::ObjectChange;
+use crate::operations::settings::validator::FieldValidator;
 
 /// The credential in a request, with the request id.
-pub(super) struct GivenCredential<'a> {
+pub(super) struct SuppliedCredential<'a> {
     pub(super) credential: &'a [u8],
     pub(super) request_id: &'a str,
     /// Whether the request contains the whole credential. This is false for a rotation, because fields that a rotation
@@ -28,24 +28,24 @@ pub(super) struct GivenCredential<'a> {
     pub(super) complete: bool,
 }
 
-impl Operations {
+impl ApiOperations {
     /// Decrypts a destination's current and previous credentials.
-    pub(in crate::operations) fn unlock(
+    pub(in crate::operations) fn decrypt_credentials(
         &self,
         tenant: &TenantId,
         destination: &Destination,
     ) -> Result<(DestinationSpec, Vec<Bytes>), ApiError> {
         let now = self.replica().lease().state_now();
-        let unlocked = self.inner.keyring.unlock(tenant, destination, now);
+        let unlocked = self.inner.keyring.decrypt_spec(tenant, destination, now);
         unlocked.map_err(|locked| ApiError::Locked {
-            why: locked.to_string(),
+            reason: locked.to_string(),
         })
     }
 
     /// Returns the reason why this node cannot decrypt the destination's credentials, or `None` if it can decrypt them.
-    pub(crate) fn locked(&self, tenant: &TenantId, destination: &Destination) -> Option<String> {
+    pub(crate) fn decryption_error(&self, tenant: &TenantId, destination: &Destination) -> Option<String> {
         let now = self.replica().lease().state_now();
-        let locked = self.inner.keyring.unlock(tenant, destination, now).err()?;
+        let locked = self.inner.keyring.decrypt_spec(tenant, destination, now).err()?;
         Some(format!("on node {}, {locked}", self.replica().node()))
     }
 
@@ -53,15 +53,15 @@ impl Operations {
     pub(super) fn check_settings(
         &self,
         tenant: &TenantId,
-        present: &Destination,
+        current: &Destination,
         patched: &DestinationSpec,
     ) -> Result<(), ApiError> {
         let spec = DestinationSpec {
-            credential: self.open_credential(tenant, present)?,
+            credential: self.open_credential(tenant, current)?,
             ..patched.clone()
         };
-        let mut validator = Validator::default();
-        validator.adapter_result(registry::open(&spec, &self.inner.net).map(|_| ()));
+        let mut validator = FieldValidator::default();
+        validator.collect_adapter_errors(registry::open(&spec, &self.inner.net).map(|_| ()));
         validator.finish(Some(()))?;
         self.check_fields_format(&spec)?;
         self.check_issuer(&spec)
@@ -70,17 +70,17 @@ impl Operations {
     /// Checks that the cluster's data format supports these settings and this decrypted credential, so that every node
     /// can use them.
     pub(crate) fn check_fields_format(&self, spec: &DestinationSpec) -> Result<(), ApiError> {
-        registry::format_3_field(spec).map_or(Ok(()), |field| self.require_third_format(field))
+        registry::format_3_field(spec).map_or(Ok(()), |field| self.require_format_v3(field))
     }
 
     /// Checks that the cluster has reached data format 3. `field` is the request field whose value requires that
     /// format.
-    pub(super) fn require_third_format(&self, field: &'static str) -> Result<(), ApiError> {
+    pub(super) fn require_format_v3(&self, field: &'static str) -> Result<(), ApiError> {
         match query::format(&self.replica().view())? {
-            present if present < FORMAT_V3 => Err(ApiError::FieldNeedsFormat {
+            current if current < FORMAT_V3 => Err(ApiError::FieldNeedsFormat {
                 field,
                 needed: FORMAT_V3,
-                present,
+                current,
             }),
             _ => Ok(()),
         }
@@ -96,8 +96,8 @@ impl Operations {
         match client_certificate::expiry_time(credential) {
             Some(expires) if Some(expires) != stored && expires < self.replica().lease().wall_now() => {
                 let time = convert::rfc3339(expires);
-                let why = format!("the certificate or one in its chain expired at {time}");
-                Err(ApiError::invalid("credential.client_certificate", why))
+                let reason = format!("the certificate or one in its chain expired at {time}");
+                Err(ApiError::invalid("credential.client_certificate", reason))
             }
             expires => Ok(expires),
         }
@@ -116,60 +116,65 @@ impl Operations {
         proposed: &AppliedProposal,
         tenant: &TenantId,
         destination: &Destination,
-        given: &GivenCredential<'_>,
+        supplied: &SuppliedCredential<'_>,
     ) -> Result<Bytes, ApiError> {
         let Response::Destination { version, .. } = proposed.response else {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         };
         if version != destination.credential_version {
             return Ok(Bytes::new());
         }
         // The credential has already been stored. If this node cannot decrypt it, the error must therefore say that the
         // change was applied.
-        let kept = self.open_credential(tenant, destination).map_err(applied_but)?;
-        let mut validator = Validator::default();
-        let shown = registry::credential_visible_to_caller(&destination.spec.kind, given.credential, &kept);
-        let shown = validator.adapter_result(shown);
-        let shown = validator.finish(shown)?;
-        let same = shown.filter(|shown| !given.complete || *shown == kept);
+        let stored = self
+            .open_credential(tenant, destination)
+            .map_err(read_back_error)?;
+        let mut validator = FieldValidator::default();
+        let visible =
+            registry::credential_visible_to_caller(&destination.spec.kind, supplied.credential, &stored);
+        let visible = validator.collect_adapter_errors(visible);
+        let visible = validator.finish(visible)?;
+        let same = visible.filter(|visible| !supplied.complete || *visible == stored);
         same.map(client_certificate::remove_from_credential)
             .ok_or_else(|| ApiError::AlreadyExists {
                 object_type: "request".to_owned(),
-                id: given.request_id.to_owned(),
+                id: supplied.request_id.to_owned(),
             })
     }
 
     /// Returns the error for a change that this node cannot perform. If an earlier copy of the request was already
-    /// applied, the error says so. `given` is the request's credential, and `content` is the hash of the rest of the
+    /// applied, the error says so. `supplied` is the request's credential, and `content` is the hash of the rest of the
     /// request.
     pub(super) async fn error_unless_applied(
         &self,
         error: ApiError,
-        change: &Change,
+        change: &ObjectChange,
         content: u128,
-        given: &[u8],
+        supplied: &[u8],
         deadline: Instant,
     ) -> ApiError {
         if !matches!(error, ApiError::Locked { .. }) {
             return error;
         }
-        match self.remembered(change, deadline).await {
+        match self.find_earlier_request(change, deadline).await {
             Ok(Some(request)) if content != request.content_hash => ApiError::AlreadyExists {
                 object_type: "request".to_owned(),
                 id: change.request_id.clone(),
             },
             Ok(Some(request)) if !request.object_exists => ApiError::Removed {
-                what: change.object_type().name(),
+                resource: change.object_type().name(),
             },
-            Ok(Some(_)) if given.is_empty() => applied_but(error),
+            Ok(Some(_)) if supplied.is_empty() => read_back_error(error),
             Ok(None) => error,
             // The outcome is unknown. This node cannot check whether an earlier request applied the change with this
             // credential, and cannot apply the change itself.
-            Ok(Some(_)) | Err(_) => ApiError::Unknown { why: error.cause() },
+            Ok(Some(_)) | Err(_) => ApiError::Unknown {
+                reason: error.into_cause(),
+            },
         }
     }
 
-    pub(super) fn seal(
+    pub(super) fn seal_credential(
         &self,
         tenant: &TenantId,
         destination: &DestinationId,
@@ -177,7 +182,7 @@ impl Operations {
     ) -> Result<Bytes, ApiError> {
         let sealed = self.inner.keyring.seal(tenant, destination, plain);
         sealed.map_err(|locked| ApiError::Locked {
-            why: locked.to_string(),
+            reason: locked.to_string(),
         })
     }
 
@@ -191,7 +196,7 @@ impl Operations {
             .keyring
             .open(tenant, &destination.id, &destination.spec.credential);
         opened.map_err(|locked| ApiError::Locked {
-            why: locked.to_string(),
+            reason: locked.to_string(),
         })
     }
 }

@@ -5,7 +5,7 @@ use pushrail_api::v1;
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::retry::RetryPolicy;
 
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::validator::FieldValidator;
 
 /// The fields of a destination request other than the type, the settings and the credential. Fields that are `None` are
 /// left unchanged.
@@ -60,35 +60,39 @@ impl<'a> From<&'a v1::UpdateDestinationRequest> for DestinationFields<'a> {
 
 impl DestinationFields<'_> {
     /// Applies the fields to a spec and validates them.
-    pub(crate) fn over(&self, present: DestinationSpec, validator: &mut Validator) -> DestinationSpec {
+    pub(crate) fn apply_to(
+        &self,
+        current: DestinationSpec,
+        validator: &mut FieldValidator,
+    ) -> DestinationSpec {
         let retry = match self.retry_reset {
             true => RetryPolicy::default(),
-            false => present.retry,
+            false => current.retry,
         };
         DestinationSpec {
-            retry: validator.retry_policy(self.retry, retry),
+            retry: validator.merge_retry_policy(self.retry, retry),
             concurrency: match self.concurrency {
-                Some(concurrency) => validator.concurrency(concurrency),
-                None => present.concurrency,
+                Some(concurrency) => validator.check_concurrency(concurrency),
+                None => current.concurrency,
             },
             description: match self.description {
-                Some(description) => validator.description(description),
-                None => present.description,
+                Some(description) => validator.check_description(description),
+                None => current.description,
             },
             labels: match self.labels {
-                Some(labels) => validator.texts("labels", &labels.labels),
-                None => present.labels,
+                Some(labels) => validator.check_string_map("labels", &labels.labels),
+                None => current.labels,
             },
             rate_limit: match self.rate_limit {
-                Some(rate_limit) => validator.rate_limit(rate_limit),
-                None => present.rate_limit,
+                Some(rate_limit) => validator.check_rate_limit(rate_limit),
+                None => current.rate_limit,
             },
-            hold_behind_dead: self.hold_behind_dead.unwrap_or(present.hold_behind_dead),
+            hold_behind_dead: self.hold_behind_dead.unwrap_or(current.hold_behind_dead),
             disable_after: validator
-                .disable_after(self.disable_after)
-                .or(present.disable_after),
-            transform: self.transform.map_or(present.transform, str::to_owned),
-            ..present
+                .check_disable_after(self.disable_after)
+                .or(current.disable_after),
+            transform: self.transform.map_or(current.transform, str::to_owned),
+            ..current
         }
     }
 }

@@ -24,14 +24,14 @@ use pushrail_scripts::ScriptKind;
 use tokio::time::Instant;
 
 use crate::convert;
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
-use crate::operations::settings::credentials::GivenCredential;
+use crate::operations::settings::console_update::ConsoleCall;
+use crate::operations::settings::credentials::SuppliedCredential;
 use crate::operations::settings::destination_fields::DestinationFields;
-use crate::operations::settings::lookup::{Change, ObjectRef};
-use crate::operations::settings::redirects::FromConsole;
-use crate::operations::settings::validator::Validator;
-use crate::operations::settings::{Removal, read_back, routes};
+use crate::operations::settings::lookup::{ObjectChange, ObjectRef};
+use crate::operations::settings::validator::FieldValidator;
+use crate::operations::settings::{DeleteRequest, map_read_back_error, routes};
 
 /// A destination, with its credential if the caller may see it.
 pub(crate) struct DestinationWithCredential {
@@ -41,7 +41,7 @@ pub(crate) struct DestinationWithCredential {
     pub(crate) token: ConsistencyToken,
 }
 
-impl Operations {
+impl ApiOperations {
     /// Creates a destination. If the request has a subscription, also returns the id of the route that was created.
     pub(crate) async fn create_destination(
         &self,
@@ -49,29 +49,31 @@ impl Operations {
         actor: Actor,
         deadline: Instant,
     ) -> Result<(DestinationWithCredential, Option<RouteId>), ApiError> {
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(std::mem::take(&mut request.request_id));
-        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(std::mem::take(&mut request.request_id));
+        let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
         let parts = ["destination", &request.tenant, &request_id];
-        let id: Option<DestinationId> = validator.id_or_derived("destination", &request.destination, &parts);
+        let id: Option<DestinationId> =
+            validator.parse_or_derive_id("destination", &request.destination, &parts);
         // A generated route id depends on the destination's id, because one request id may create several destinations.
         let parts = ["subscription", &request.tenant, &request.destination, &request_id];
         let subscription = request.subscription.take();
-        let subscription = subscription.and_then(|given| routes::subscription(&mut validator, given, &parts));
-        let plain = given_spec(
+        let subscription =
+            subscription.and_then(|supplied| routes::validate_subscription(&mut validator, supplied, &parts));
+        let plain = spec_from_request(
             &request.kind,
             &request.settings,
             &mut request.credential,
             &mut validator,
         );
-        let plain = DestinationFields::from(&request).over(plain, &mut validator);
+        let plain = DestinationFields::from(&request).apply_to(plain, &mut validator);
         // Skip this check for an unknown destination type, which was already reported above.
         if registry::find_adapter(&plain.kind).is_some() {
-            validator.adapter_result(registry::open(&plain, &self.inner.net).map(|_| ()));
+            validator.collect_adapter_errors(registry::open(&plain, &self.inner.net).map(|_| ()));
         }
         let (tenant, id) = validator.finish(tenant.zip(id))?;
         self.check_fields_format(&plain)?;
-        self.prepare_subject(&tenant, &plain, deadline).await?;
+        self.ensure_subject(&tenant, &plain, deadline).await?;
         let certificate_expires = self.certificate_expiry(&plain.credential, None)?;
         self.check_script(&tenant, ScriptKind::Transform, &request.transform)
             .await?;
@@ -82,7 +84,7 @@ impl Operations {
         let route = subscription
             .as_ref()
             .map(|subscription| subscription.route.clone());
-        let credential = match self.seal(&tenant, &id, &plain.credential) {
+        let credential = match self.seal_credential(&tenant, &id, &plain.credential) {
             Ok(credential) => credential,
             Err(error) => {
                 let content = creation_hash(&PutDestination {
@@ -93,7 +95,7 @@ impl Operations {
                     request_id: String::new(),
                     actor: None,
                 });
-                let change = Change {
+                let change = ObjectChange {
                     tenant,
                     object: ObjectRef::Destination(id),
                     act: RequestOperation::Create,
@@ -117,15 +119,17 @@ impl Operations {
             actor: Some(actor),
         });
         let proposed = self.propose_for_destination(command, deadline).await?;
-        let made = self.destination_at(&proposed, deadline, &tenant, id).await?;
-        let given = GivenCredential {
+        let created = self
+            .read_back_destination(&proposed, deadline, &tenant, id)
+            .await?;
+        let supplied = SuppliedCredential {
             credential: request.credential.as_bytes(),
             request_id: &request_id,
             complete: true,
         };
         let created = DestinationWithCredential {
-            credential: self.visible_credential(&proposed, &tenant, &made, &given)?,
-            destination: made,
+            credential: self.visible_credential(&proposed, &tenant, &created, &supplied)?,
+            destination: created,
             token: proposed.token,
         };
         Ok((created, route))
@@ -135,15 +139,15 @@ impl Operations {
     pub(crate) async fn update_destination(
         &self,
         mut request: UpdateDestinationRequest,
-        mut console: Option<FromConsole>,
+        mut console: Option<ConsoleCall>,
         actor: Actor,
         deadline: Instant,
     ) -> Result<(Destination, ConsistencyToken), ApiError> {
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(request.request_id.clone());
-        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-        let id: Option<DestinationId> = validator.id("destination", &request.destination);
-        validator.version(request.version);
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(request.request_id.clone());
+        let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+        let id: Option<DestinationId> = validator.parse_id("destination", &request.destination);
+        validator.require_version(request.version);
         if request.settings.is_none() && DestinationFields::from(&request) == DestinationFields::default() {
             validator.reject("settings", "nothing to update: specify at least one field");
         }
@@ -151,32 +155,34 @@ impl Operations {
         self.check_script(&tenant, ScriptKind::Transform, request.transform())
             .await?;
 
-        let change = Change {
+        let change = ObjectChange {
             tenant: tenant.clone(),
             object: ObjectRef::Destination(id.clone()),
             act: RequestOperation::Update,
             request_id,
         };
-        let present = self.present_destination(&change, &id, deadline).await?;
+        let current = self.current_destination(&change, &id, deadline).await?;
         let changed = match &mut console {
             Some(console) => {
-                console.separate(&present.spec.kind, &mut request)?;
-                self.changed_in_console(&tenant, &present, &request, console)
+                console.extract_url_credentials(&current.spec.kind, &mut request)?;
+                self.apply_console_update(&tenant, &current, &request, console)
             }
-            None => self.changed(&tenant, &present, &request).map(|spec| (spec, None)),
+            None => self
+                .apply_update(&tenant, &current, &request)
+                .map(|spec| (spec, None)),
         };
         let (spec, replacement) = match changed {
             Ok(changed) => changed,
             // Ignore the validation error, because an earlier copy of this request was already applied. The state
             // machine returns the original response to a repeated request, regardless of later changes to the
             // destination.
-            Err(_) if self.remembered(&change, deadline).await?.is_some() => (present.spec, None),
+            Err(_) if self.find_earlier_request(&change, deadline).await?.is_some() => (current.spec, None),
             Err(error) => return Err(error),
         };
         let content_hash = convert::content_hash(&UpdateDestinationRequest {
             version: 0,
             request_id: String::new(),
-            settings: request.settings.as_deref().map(as_kept),
+            settings: request.settings.as_deref().map(canonical_settings_json),
             ..request.clone()
         });
         let update = UpdateDestination {
@@ -201,39 +207,42 @@ impl Operations {
                     .await?
             }
         };
-        self.fence(&proposed, deadline).await?;
-        let current = self.destination_at(&proposed, deadline, &tenant, id).await?;
+        self.await_fence(&proposed, deadline).await?;
+        let current = self
+            .read_back_destination(&proposed, deadline, &tenant, id)
+            .await?;
         Ok((current, proposed.token))
     }
 
     /// Applies the requested changes to the current destination and checks the result.
-    pub(super) fn changed(
+    pub(super) fn apply_update(
         &self,
         tenant: &TenantId,
-        present: &Destination,
+        current: &Destination,
         request: &UpdateDestinationRequest,
     ) -> Result<DestinationSpec, ApiError> {
         // Check the version first. If the caller saw another version, validating its changes against the current one
         // would produce misleading errors.
-        if request.version != present.version {
-            return Err(ApiError::VersionMoved {
-                present: present.version,
+        if request.version != current.version {
+            return Err(ApiError::VersionConflict {
+                current: current.version,
             });
         }
-        let mut validator = Validator::default();
-        let mut spec = DestinationFields::from(request).over(present.spec.clone(), &mut validator);
+        let mut validator = FieldValidator::default();
+        let mut spec = DestinationFields::from(request).apply_to(current.spec.clone(), &mut validator);
         if let Some(settings) = &request.settings {
             let patched = Settings::parse(&spec.settings)
-                .and_then(|present| Ok(present.apply_patch(Settings::parse(settings.as_bytes())?)))
-                .map(|patched| normalized(&spec.kind, patched));
-            if let Some(patched) = validator.adapter_result(patched.map_err(|invalid| vec![invalid])) {
+                .and_then(|current| Ok(current.apply_patch(Settings::parse(settings.as_bytes())?)))
+                .map(|patched| normalize_settings(&spec.kind, patched));
+            if let Some(patched) = validator.collect_adapter_errors(patched.map_err(|invalid| vec![invalid]))
+            {
                 // Validate the settings with their null values still in them, so that an unknown field is rejected even
                 // if the request sets it to null.
                 spec.settings = patched.to_json().into();
-                self.check_settings(tenant, present, &spec)?;
-                let kept = patched.without_nulls().to_json();
-                validator.size("settings", &kept, limits::SETTINGS_BYTES_MAX);
-                spec.settings = kept.into();
+                self.check_settings(tenant, current, &spec)?;
+                let stored = patched.without_nulls().to_json();
+                validator.check_length("settings", &stored, limits::SETTINGS_BYTES_MAX);
+                spec.settings = stored.into();
             }
         }
         validator.finish(Some(spec))
@@ -241,45 +250,47 @@ impl Operations {
 
     /// Pauses or resumes a destination. When pausing, it returns once every node that may deliver has applied the
     /// pause. A repeated pause request also waits for those nodes.
-    pub(crate) async fn set_state(
+    pub(crate) async fn set_destination_state(
         &self,
         tenant: &str,
         destination: &str,
-        wanted: DesiredState,
+        desired: DesiredState,
         request_id: String,
         actor: Actor,
         deadline: Instant,
     ) -> Result<(Destination, ConsistencyToken), ApiError> {
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(request_id);
-        let tenant: Option<TenantId> = validator.id("tenant", tenant);
-        let id: Option<DestinationId> = validator.id("destination", destination);
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(request_id);
+        let tenant: Option<TenantId> = validator.parse_id("tenant", tenant);
+        let id: Option<DestinationId> = validator.parse_id("destination", destination);
         let (tenant, id) = validator.finish(tenant.zip(id))?;
         let command = Command::SetDestinationState(SetDestinationState {
             tenant: tenant.clone(),
             destination: id.clone(),
-            desired: wanted,
+            desired,
             request_id,
             actor: Some(actor),
         });
         let proposed = self.propose_for_destination(command, deadline).await?;
-        if wanted == DesiredState::Paused {
-            self.fence(&proposed, deadline).await?;
+        if desired == DesiredState::Paused {
+            self.await_fence(&proposed, deadline).await?;
         }
-        let current = self.destination_at(&proposed, deadline, &tenant, id).await?;
+        let current = self
+            .read_back_destination(&proposed, deadline, &tenant, id)
+            .await?;
         Ok((current, proposed.token))
     }
 
     /// Deletes a destination and its routes. Returns once no node starts attempts for it.
     pub(crate) async fn delete_destination(
         &self,
-        removal: Removal,
+        removal: DeleteRequest,
         deadline: Instant,
     ) -> Result<ConsistencyToken, ApiError> {
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(removal.request_id);
-        let tenant: Option<TenantId> = validator.id("tenant", &removal.tenant);
-        let id: Option<DestinationId> = validator.id("destination", &removal.object);
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(removal.request_id);
+        let tenant: Option<TenantId> = validator.parse_id("tenant", &removal.tenant);
+        let id: Option<DestinationId> = validator.parse_id("destination", &removal.object);
         let (tenant, id) = validator.finish(tenant.zip(id))?;
         let command = Command::RemoveDestination(RemoveDestination {
             tenant,
@@ -289,7 +300,7 @@ impl Operations {
             actor: Some(removal.actor),
         });
         let proposed = self.propose_for_destination(command, deadline).await?;
-        self.fence(&proposed, deadline).await?;
+        self.await_fence(&proposed, deadline).await?;
         Ok(proposed.token)
     }
 
@@ -302,22 +313,22 @@ impl Operations {
         if let Response::Destination { .. } = proposed.response {
             return Ok(proposed);
         }
-        Err(ApiError::unexpected(&proposed.response))
+        Err(ApiError::from_unexpected_response(&proposed.response))
     }
 
-    pub(super) async fn present_destination(
+    pub(super) async fn current_destination(
         &self,
-        change: &Change,
+        change: &ObjectChange,
         id: &DestinationId,
         deadline: Instant,
     ) -> Result<Destination, ApiError> {
         let id = id.clone();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| config::destination(view, tenant, &id);
-        self.present(change, deadline, query).await
+        self.read_current(change, deadline, query).await
     }
 
     /// Reads a destination after a change.
-    pub(super) async fn destination_at(
+    pub(super) async fn read_back_destination(
         &self,
         proposed: &AppliedProposal,
         deadline: Instant,
@@ -325,42 +336,47 @@ impl Operations {
         id: DestinationId,
     ) -> Result<Destination, ApiError> {
         let Response::Destination { number, .. } = proposed.response else {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         };
         let query = move |view: &dyn StoreReader, tenant: &Tenant| config::destination(view, tenant, &id);
-        let read = self.query_tenant_by(Freshness::AtLeast(proposed.token), deadline, tenant, query);
-        let read = read.await.map_err(|error| read_back(error, "destination"))?.value;
+        let read = self.query_tenant_until(Freshness::AtLeast(proposed.token), deadline, tenant, query);
+        let read = read
+            .await
+            .map_err(|error| map_read_back_error(error, "destination"))?
+            .value;
         // If the destination's internal number differs, the destination was deleted in the meantime and its id was
         // reused.
         let current = read.filter(|destination| destination.number == number);
-        current.ok_or(ApiError::Removed { what: "destination" })
+        current.ok_or(ApiError::Removed {
+            resource: "destination",
+        })
     }
 }
 
 /// Builds the spec of a new destination from the type, settings and credential that the caller provided. If the URL
 /// contains a user name and password, they are moved to `credential`. The spec also includes the credential fields that
 /// Pushrail generates.
-pub(crate) fn given_spec(
+pub(crate) fn spec_from_request(
     kind: &str,
     settings: &str,
     credential: &mut String,
-    validator: &mut Validator,
+    validator: &mut FieldValidator,
 ) -> DestinationSpec {
     let settings = match registry::move_url_credentials(kind, settings, credential) {
         Some((settings, separated)) => {
             *credential = separated;
-            as_kept(&settings)
+            canonical_settings_json(&settings)
         }
-        None => as_kept(settings),
+        None => canonical_settings_json(settings),
     };
-    let settings =
-        Settings::parse(settings.as_bytes()).map_or(settings, |parsed| normalized(kind, parsed).to_json());
-    validator.size("settings", &settings, limits::SETTINGS_BYTES_MAX);
-    validator.size("credential", credential, limits::CREDENTIAL_BYTES_MAX);
-    validator.adapter_result(registry::check_url_has_no_password(kind, &settings));
+    let settings = Settings::parse(settings.as_bytes())
+        .map_or(settings, |parsed| normalize_settings(kind, parsed).to_json());
+    validator.check_length("settings", &settings, limits::SETTINGS_BYTES_MAX);
+    validator.check_length("credential", credential, limits::CREDENTIAL_BYTES_MAX);
+    validator.collect_adapter_errors(registry::check_url_has_no_password(kind, &settings));
     DestinationSpec {
         credential: validator
-            .adapter_result(registry::fill_credential(kind, credential.as_bytes()))
+            .collect_adapter_errors(registry::fill_credential(kind, credential.as_bytes()))
             .unwrap_or_default(),
         kind: kind.to_owned(),
         settings: Bytes::from(settings),
@@ -370,12 +386,12 @@ pub(crate) fn given_spec(
 
 /// Normalizes the JSON of settings, so that a repeated request is recognized even if it is formatted differently.
 /// Invalid JSON is returned unchanged and rejected later.
-fn as_kept(settings: &str) -> String {
+fn canonical_settings_json(settings: &str) -> String {
     Settings::parse(settings.as_bytes()).map_or_else(|_| settings.to_owned(), |settings| settings.to_json())
 }
 
 /// Returns the settings as they are stored: each choice in its declared letter case, and no private keys.
-fn normalized(kind: &str, settings: Settings) -> Settings {
+fn normalize_settings(kind: &str, settings: Settings) -> Settings {
     match registry::find_adapter(kind) {
         Some(adapter) => settings.normalize_case(adapter.spec()).without_private_keys(),
         None => settings,

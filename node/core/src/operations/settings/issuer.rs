@@ -18,11 +18,11 @@ use tokio::sync::Mutex;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
 
-use crate::issuer::key_time;
-use crate::operations::Operations;
-use crate::operations::error::{ApiError, applied_but};
+use crate::issuer::key_selection_time;
+use crate::operations::ApiOperations;
+use crate::operations::error::{ApiError, read_back_error};
 use crate::operations::query::check_format;
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::validator::FieldValidator;
 use crate::{convert, keyring};
 
 /// Generates one key at a time. A generation continues if its call times out, and the next call gets its key, so
@@ -33,7 +33,7 @@ pub(crate) struct KeyGenerator {
 }
 
 impl KeyGenerator {
-    async fn next(&self) -> Result<GeneratedKey, String> {
+    async fn generate(&self) -> Result<GeneratedKey, String> {
         let mut running = self.running.lock().await;
         let generated = running
             .get_or_insert_with(|| tokio::task::spawn_blocking(signing::generate))
@@ -43,7 +43,7 @@ impl KeyGenerator {
     }
 }
 
-impl Operations {
+impl ApiOperations {
     /// Sets the issuer's URL. Generates a key if the issuer is off.
     pub(crate) async fn set_issuer(
         &self,
@@ -51,9 +51,9 @@ impl Operations {
         actor: Actor,
         deadline: Instant,
     ) -> Result<(v1::IssuerSettings, ConsistencyToken), ApiError> {
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(request.request_id);
-        let url = public_url::parse(&request.url).map_err(|why| validator.reject("url", why));
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(request.request_id);
+        let url = public_url::parse(&request.url).map_err(|reason| validator.reject("url", reason));
         let url = validator.finish(url.ok())?;
         let mut command = SetIssuer {
             url,
@@ -63,10 +63,10 @@ impl Operations {
         };
         if !self.current_issuer(deadline).await?.is_enabled() {
             check_format(&Command::SetIssuer(command.clone()), &self.replica().view())?;
-            if !self.keyring().seals() {
-                let why = "the issuer requires the cluster to have an encryption key: set credentials.keys_file on \
+            if !self.keyring().can_seal() {
+                let reason = "the issuer requires the cluster to have an encryption key: set credentials.keys_file on \
                            every node";
-                return Err(ApiError::invalid("url", why));
+                return Err(ApiError::invalid("url", reason));
             }
             command.key = Some(self.new_signing_key(deadline).await?);
         }
@@ -80,9 +80,9 @@ impl Operations {
         actor: Actor,
         deadline: Instant,
     ) -> Result<(v1::IssuerSettings, ConsistencyToken), ApiError> {
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(request.request_id);
-        let overlap = validator.span("overlap", request.overlap.as_ref());
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(request.request_id);
+        let overlap = validator.parse_duration("overlap", request.overlap.as_ref());
         if request.revoke && overlap.is_some() {
             validator.reject("overlap", "cannot be combined with `revoke`");
         }
@@ -112,9 +112,9 @@ impl Operations {
         actor: Actor,
         deadline: Instant,
     ) -> Result<(v1::IssuerSettings, ConsistencyToken), ApiError> {
-        let mut validator = Validator::default();
+        let mut validator = FieldValidator::default();
         let command = SetIssuer {
-            request_id: validator.request_id(request_id),
+            request_id: validator.request_id_or_new(request_id),
             actor: Some(actor),
             ..SetIssuer::default()
         };
@@ -123,24 +123,24 @@ impl Operations {
     }
 
     async fn current_issuer(&self, deadline: Instant) -> Result<Issuer, ApiError> {
-        let read = self.query_by(Freshness::Linearizable, deadline, query::issuer);
+        let read = self.query_until(Freshness::Linearizable, deadline, query::issuer);
         Ok(read.await?.value)
     }
 
     async fn new_signing_key(&self, deadline: Instant) -> Result<SigningKey, ApiError> {
         // Keep half of the remaining time for the proposal.
         let until = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
-        let generated = timeout_at(until, self.inner.key_generator.next()).await;
+        let generated = timeout_at(until, self.inner.key_generator.generate()).await;
         let generated = generated.map_err(|_| ApiError::Busy {
-            with: "signing keys being generated",
+            resource: "signing keys being generated",
         })?;
-        let key = generated.map_err(|why| ApiError::Unreadable {
-            why: format!("failed to generate a signing key: {why}"),
+        let key = generated.map_err(|reason| ApiError::Unreadable {
+            reason: format!("failed to generate a signing key: {reason}"),
         })?;
         let sealed = self.keyring().seal_signing_key(&key.id, &key.private);
         Ok(SigningKey {
             sealed: sealed.map_err(|locked| ApiError::Locked {
-                why: locked.to_string(),
+                reason: locked.to_string(),
             })?,
             id: key.id,
             modulus: key.modulus.into(),
@@ -156,21 +156,24 @@ impl Operations {
     ) -> Result<(v1::IssuerSettings, ConsistencyToken), ApiError> {
         let proposed = self.propose(command, deadline).await?;
         if proposed.response != Response::Done {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         }
         let replica = self.replica().clone();
-        let read = self.query_by(Freshness::AtLeast(proposed.token), deadline, move |view| {
-            message(&replica, view)
+        let read = self.query_until(Freshness::AtLeast(proposed.token), deadline, move |view| {
+            read_as_proto(&replica, view)
         });
-        let issuer = read.await.map_err(applied_but)?.value;
-        self.fence_everywhere(proposed.index, deadline).await?;
+        let issuer = read.await.map_err(read_back_error)?.value;
+        self.await_applied_on_all_nodes(proposed.index, deadline).await?;
         Ok((issuer, proposed.token))
     }
 }
 
 /// Reads the issuer as an API message.
-pub(crate) fn message(replica: &Replica, view: &dyn StoreReader) -> Result<v1::IssuerSettings, StoreError> {
-    let (issuer, now) = (query::issuer(view)?, key_time(replica, view)?);
+pub(crate) fn read_as_proto(
+    replica: &Replica,
+    view: &dyn StoreReader,
+) -> Result<v1::IssuerSettings, StoreError> {
+    let (issuer, now) = (query::issuer(view)?, key_selection_time(replica, view)?);
     let keys = issuer.published_keys(now).map(|(key, until)| {
         let state = if issuer.signing_key(now) == Some(key) {
             IssuerKeyState::Active
@@ -184,7 +187,9 @@ pub(crate) fn message(replica: &Replica, view: &dyn StoreReader) -> Result<v1::I
             state: state.into(),
             signs_from: convert::moment(key.signs_from),
             published_until: until.and_then(convert::moment),
-            encrypted_with: keyring::key_of(&key.sealed).unwrap_or_default().to_owned(),
+            encrypted_with: keyring::sealing_key_id(&key.sealed)
+                .unwrap_or_default()
+                .to_owned(),
         }
     });
     Ok(v1::IssuerSettings {

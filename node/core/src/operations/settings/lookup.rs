@@ -11,7 +11,7 @@ use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, ObjectType};
 
 /// The object to change, within its tenant.
@@ -24,15 +24,15 @@ pub(super) enum ObjectRef {
 
 /// The request for a change.
 #[derive(Clone, Debug)]
-pub(super) struct Change {
+pub(super) struct ObjectChange {
     pub(super) tenant: TenantId,
     pub(super) object: ObjectRef,
     pub(super) act: RequestOperation,
     pub(super) request_id: String,
 }
 
-impl Change {
-    fn asked(&self) -> RequestIdentity<'_> {
+impl ObjectChange {
+    fn request_key(&self) -> RequestIdentity<'_> {
         RequestIdentity {
             tenant: &self.tenant,
             object: match &self.object {
@@ -53,7 +53,7 @@ impl Change {
         }
     }
 
-    fn missing(&self, object_type: ObjectType) -> ApiError {
+    fn not_found_error(&self, object_type: ObjectType) -> ApiError {
         let id = match (&self.object, object_type) {
             (ObjectRef::Destination(id), ObjectType::Destination) => id.to_string(),
             (ObjectRef::Route(id), ObjectType::Route) => id.to_string(),
@@ -66,7 +66,7 @@ impl Change {
 }
 
 /// The result of a lookup.
-enum Lookup<T> {
+enum LookupResult<T> {
     Found(T),
     /// The object was removed after this request had changed it.
     Removed,
@@ -74,50 +74,50 @@ enum Lookup<T> {
     Missing(ObjectType),
 }
 
-impl Operations {
+impl ApiOperations {
     /// Returns the state's record of an earlier request with the same request id, if there is one.
-    pub(super) async fn remembered(
+    pub(super) async fn find_earlier_request(
         &self,
-        change: &Change,
+        change: &ObjectChange,
         deadline: Instant,
     ) -> Result<Option<AppliedRequest>, ApiError> {
         let change = change.clone();
-        let find = move |view: &dyn StoreReader| requests::find_applied(view, &change.asked());
-        let found = self.query_by(Freshness::Linearizable, deadline, find).await?;
+        let find = move |view: &dyn StoreReader| requests::find_applied(view, &change.request_key());
+        let found = self.query_until(Freshness::Linearizable, deadline, find).await?;
         Ok(found.value)
     }
 
     /// Reads the current object.
-    pub(super) async fn present<T: Send + 'static>(
+    pub(super) async fn read_current<T: Send + 'static>(
         &self,
-        change: &Change,
+        change: &ObjectChange,
         deadline: Instant,
         query: impl Fn(&dyn StoreReader, &Tenant) -> Result<Option<T>, StoreError> + Send + 'static,
     ) -> Result<T, ApiError> {
         let find = {
             let change = change.clone();
             move |view: &dyn StoreReader| {
-                let remembered = requests::find_applied(view, &change.asked())?;
+                let remembered = requests::find_applied(view, &change.request_key())?;
                 if remembered.is_some_and(|request| !request.object_exists) {
-                    return Ok(Lookup::Removed);
+                    return Ok(LookupResult::Removed);
                 }
                 let Some(tenant) = config::tenant(view, &change.tenant)? else {
-                    return Ok(Lookup::Missing(ObjectType::Tenant));
+                    return Ok(LookupResult::Missing(ObjectType::Tenant));
                 };
                 let found = query(view, &tenant)?;
-                Ok(found.map_or(Lookup::Missing(change.object_type()), Lookup::Found))
+                Ok(found.map_or(LookupResult::Missing(change.object_type()), LookupResult::Found))
             }
         };
         match self
-            .query_by(Freshness::Linearizable, deadline, find)
+            .query_until(Freshness::Linearizable, deadline, find)
             .await?
             .value
         {
-            Lookup::Found(object) => Ok(object),
-            Lookup::Removed => Err(ApiError::Removed {
-                what: change.object_type().name(),
+            LookupResult::Found(object) => Ok(object),
+            LookupResult::Removed => Err(ApiError::Removed {
+                resource: change.object_type().name(),
             }),
-            Lookup::Missing(object_type) => Err(change.missing(object_type)),
+            LookupResult::Missing(object_type) => Err(change.not_found_error(object_type)),
         }
     }
 }

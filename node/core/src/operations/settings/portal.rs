@@ -14,11 +14,11 @@ use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
-use crate::operations::Operations;
-use crate::operations::error::{ApiError, applied_but};
-use crate::operations::settings::validator::Validator;
+use crate::operations::ApiOperations;
+use crate::operations::error::{ApiError, read_back_error};
+use crate::operations::settings::validator::FieldValidator;
 
-impl Operations {
+impl ApiOperations {
     /// Changes the portal's settings, and returns them.
     pub(crate) async fn update_portal(
         &self,
@@ -26,18 +26,18 @@ impl Operations {
         actor: Actor,
         deadline: Instant,
     ) -> Result<(PortalSettings, ConsistencyToken), ApiError> {
-        let command = Command::UpdatePortal(command(request, actor)?);
+        let command = Command::UpdatePortal(build_update_command(request, actor)?);
         let proposed = self.propose(command, deadline).await?;
         if proposed.response != Response::Done {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         }
-        let read = self.query_by(Freshness::AtLeast(proposed.token), deadline, portal::settings);
-        Ok((read.await.map_err(applied_but)?.value, proposed.token))
+        let read = self.query_until(Freshness::AtLeast(proposed.token), deadline, portal::settings);
+        Ok((read.await.map_err(read_back_error)?.value, proposed.token))
     }
 }
 
 /// Converts the settings to their API message.
-pub(crate) fn message(settings: PortalSettings) -> v1::PortalSettings {
+pub(crate) fn to_proto(settings: PortalSettings) -> v1::PortalSettings {
     let theme = match settings.theme {
         Theme::System => v1::Theme::System,
         Theme::Light => v1::Theme::Light,
@@ -59,8 +59,8 @@ pub(crate) fn message(settings: PortalSettings) -> v1::PortalSettings {
     }
 }
 
-/// Reads the field `theme` of a request. Returns `None` if the request specifies no theme.
-pub(crate) fn theme(number: i32) -> Result<Option<Theme>, &'static str> {
+/// Reads the field `parse_theme` of a request. Returns `None` if the request specifies no theme.
+pub(crate) fn parse_theme(number: i32) -> Result<Option<Theme>, &'static str> {
     match v1::Theme::try_from(number) {
         Ok(v1::Theme::Unspecified) => Ok(None),
         Ok(v1::Theme::System) => Ok(Some(Theme::System)),
@@ -70,34 +70,42 @@ pub(crate) fn theme(number: i32) -> Result<Option<Theme>, &'static str> {
     }
 }
 
-fn command(request: UpdatePortalSettingsRequest, actor: Actor) -> Result<UpdatePortal, ApiError> {
-    let mut validator = Validator::default();
-    let logo = (!request.logo.is_empty()).then(|| logo::describe(&request.logo));
+fn build_update_command(
+    request: UpdatePortalSettingsRequest,
+    actor: Actor,
+) -> Result<UpdatePortal, ApiError> {
+    let mut validator = FieldValidator::default();
+    let logo = (!request.logo.is_empty()).then(|| logo::inspect_image(&request.logo));
     if logo.is_some() && request.logo_reset {
         validator.reject("logo_reset", "cannot be combined with `logo`");
     }
     if !request.kinds.is_empty() && request.kinds_reset {
         validator.reject("kinds_reset", "cannot be combined with `kinds`");
     }
-    let theme = theme(request.theme).map_err(str::to_owned);
+    let theme = parse_theme(request.theme).map_err(str::to_owned);
     let changes = UpdatePortal {
-        name: checked(&mut validator, "name", request.name.as_deref().map(name)),
-        logo: checked(&mut validator, "logo", logo),
+        name: validate_optional(&mut validator, "name", request.name.as_deref().map(validate_name)),
+        logo: validate_optional(&mut validator, "logo", logo),
         image: request.logo,
         logo_reset: request.logo_reset,
-        accent: checked(&mut validator, "accent", request.accent.as_deref().map(accent)),
-        theme: checked(&mut validator, "theme", theme.transpose()),
-        kinds: checked(&mut validator, "kinds", Some(kinds(request.kinds))).unwrap_or_default(),
+        accent: validate_optional(
+            &mut validator,
+            "accent",
+            request.accent.as_deref().map(normalize_accent_color),
+        ),
+        theme: validate_optional(&mut validator, "theme", theme.transpose()),
+        kinds: validate_optional(&mut validator, "kinds", Some(validate_kinds(request.kinds)))
+            .unwrap_or_default(),
         kinds_reset: request.kinds_reset,
         filters: request.filters,
         transforms: request.transforms,
         ..UpdatePortal::default()
     };
-    let request_id = validator.request_id(request.request_id);
+    let request_id = validator.request_id_or_new(request.request_id);
     let changes = validator.finish(Some(changes))?;
     if changes == UpdatePortal::default() {
-        let why = "nothing to update: specify at least one field";
-        return Err(ApiError::invalid("name", why));
+        let reason = "nothing to update: specify at least one field";
+        return Err(ApiError::invalid("name", reason));
     }
     Ok(UpdatePortal {
         version: request.version,
@@ -108,11 +116,15 @@ fn command(request: UpdatePortalSettingsRequest, actor: Actor) -> Result<UpdateP
 }
 
 /// Returns the value of an optional field, or records why it is invalid.
-fn checked<T>(validator: &mut Validator, field: &str, value: Option<Result<T, String>>) -> Option<T> {
-    value?.map_err(|why| validator.reject(field, why)).ok()
+fn validate_optional<T>(
+    validator: &mut FieldValidator,
+    field: &str,
+    value: Option<Result<T, String>>,
+) -> Option<T> {
+    value?.map_err(|reason| validator.reject(field, reason)).ok()
 }
 
-fn name(text: &str) -> Result<String, String> {
+fn validate_name(text: &str) -> Result<String, String> {
     let name = text.trim();
     let length = name.chars().count();
     if length > NAME_CHARS_MAX {
@@ -122,15 +134,16 @@ fn name(text: &str) -> Result<String, String> {
     }
     // The name is inserted into sentences. There, a backtick would start a code span, and a bidirectional control
     // character could reverse the text that follows.
-    let disturbs = |one: char| matches!(one, '`' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    match name.contains(char::is_control) || name.contains(disturbs) {
+    let is_forbidden =
+        |character: char| matches!(character, '`' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    match name.contains(char::is_control) || name.contains(is_forbidden) {
         true => Err("must not contain control characters or backticks".to_owned()),
         false => Ok(name.to_owned()),
     }
 }
 
 /// Normalizes a color to the form `#rrggbb`. The `#` is optional, because a shell treats it as the start of a comment.
-fn accent(text: &str) -> Result<String, String> {
+fn normalize_accent_color(text: &str) -> Result<String, String> {
     let text = text.trim();
     let digits = text.strip_prefix('#').unwrap_or(text).to_ascii_lowercase();
     let is_hex = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
@@ -147,7 +160,7 @@ fn accent(text: &str) -> Result<String, String> {
     }
 }
 
-fn kinds(mut kinds: Vec<String>) -> Result<Vec<String>, String> {
+fn validate_kinds(mut kinds: Vec<String>) -> Result<Vec<String>, String> {
     kinds.sort_unstable();
     kinds.dedup();
     let Some(unknown) = kinds.iter().find(|kind| registry::find_adapter(kind).is_none()) else {
@@ -155,7 +168,7 @@ fn kinds(mut kinds: Vec<String>) -> Result<Vec<String>, String> {
     };
     let known: Vec<&str> = registry::all_adapters()
         .iter()
-        .map(|one| one.spec().kind)
+        .map(|adapter| adapter.spec().kind)
         .collect();
     Err(format!(
         "{unknown:?} is not a destination type; the types are {}",
@@ -168,12 +181,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_accent_is_normalized_to_six_hexadecimal_digits() {
-        for (given, stored) in [("#0A7D55", "#0a7d55"), ("07f", "#0077ff"), (" ", "")] {
-            assert_eq!(accent(given).as_deref(), Ok(stored));
+    fn normalizes_accent_to_six_hex_digits() {
+        for (input, stored) in [("#0A7D55", "#0a7d55"), ("07f", "#0077ff"), (" ", "")] {
+            assert_eq!(normalize_accent_color(input).as_deref(), Ok(stored));
         }
-        for wrong in ["#", "red", "#12345", "#+12345", "#fff;}*{", "#ééé", "#11223344"] {
-            assert!(accent(wrong).is_err(), "{wrong}");
+        for invalid in ["#", "red", "#12345", "#+12345", "#fff;}*{", "#ééé", "#11223344"] {
+            assert!(normalize_accent_color(invalid).is_err(), "{invalid}");
         }
     }
 }

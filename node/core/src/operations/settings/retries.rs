@@ -3,61 +3,67 @@
 use pushrail_api::v1::{self, retry_policy};
 use pushrail_model::retry::{RetryDelays, RetryPolicy};
 
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::validator::FieldValidator;
 
-/// Returns the `present` retry policy with the fields in `asked` applied. Fields that `asked` omits keep their values.
-pub(super) fn over(
-    asked: Option<&v1::RetryPolicy>,
-    present: RetryPolicy,
-    validator: &mut Validator,
+/// Returns the `current` retry policy with the fields in `requested` applied. Fields that `requested` omits keep their values.
+pub(super) fn merge_policy(
+    requested: Option<&v1::RetryPolicy>,
+    current: RetryPolicy,
+    validator: &mut FieldValidator,
 ) -> RetryPolicy {
-    let Some(asked) = asked else {
-        return present;
+    let Some(requested) = requested else {
+        return current;
     };
     RetryPolicy {
-        waits: match &asked.waits {
-            None => present.waits,
+        waits: match &requested.waits {
+            None => current.waits,
             Some(retry_policy::Waits::Explicit(explicit)) => {
                 let waits = explicit.waits.iter();
                 let waits = waits.map(|wait| {
                     validator
-                        .span("retry.explicit.waits", Some(wait))
+                        .parse_duration("retry.explicit.waits", Some(wait))
                         .unwrap_or_default()
                 });
                 RetryDelays::Explicit(waits.collect())
             }
-            Some(retry_policy::Waits::Exponential(growing)) => grown(growing, present.waits, validator),
+            Some(retry_policy::Waits::Exponential(exponential)) => {
+                merge_exponential(exponential, current.waits, validator)
+            }
         },
         window: validator
-            .span("retry.window", asked.window.as_ref())
-            .unwrap_or(present.window),
+            .parse_duration("retry.window", requested.window.as_ref())
+            .unwrap_or(current.window),
         min_delay: validator
-            .span("retry.floor", asked.floor.as_ref())
-            .unwrap_or(present.min_delay),
+            .parse_duration("retry.floor", requested.floor.as_ref())
+            .unwrap_or(current.min_delay),
     }
 }
 
-fn grown(asked: &v1::ExponentialWaits, present: RetryDelays, validator: &mut Validator) -> RetryDelays {
-    let first = validator.span("retry.exponential.first", asked.first.as_ref());
-    let cap = validator.span("retry.exponential.cap", asked.cap.as_ref());
-    let factor = Some(asked.factor).filter(|factor| *factor != 0);
-    let (first, factor, cap, retries) = match (&present, first, factor, cap, asked.retries) {
+fn merge_exponential(
+    requested: &v1::ExponentialWaits,
+    current: RetryDelays,
+    validator: &mut FieldValidator,
+) -> RetryDelays {
+    let first = validator.parse_duration("retry.exponential.first", requested.first.as_ref());
+    let cap = validator.parse_duration("retry.exponential.cap", requested.cap.as_ref());
+    let factor = Some(requested.factor).filter(|factor| *factor != 0);
+    let (first, factor, cap, retries) = match (&current, first, factor, cap, requested.retries) {
         (
             RetryDelays::Exponential {
-                first: present_first,
-                factor: present_factor,
-                cap: present_cap,
-                retries: present_retries,
+                first: current_first,
+                factor: current_factor,
+                cap: current_cap,
+                retries: current_retries,
             },
             first,
             factor,
             cap,
             retries,
         ) => (
-            first.unwrap_or(*present_first),
-            factor.unwrap_or(*present_factor),
-            cap.unwrap_or(*present_cap),
-            retries.unwrap_or(*present_retries),
+            first.unwrap_or(*current_first),
+            factor.unwrap_or(*current_factor),
+            cap.unwrap_or(*current_cap),
+            retries.unwrap_or(*current_retries),
         ),
         (RetryDelays::Explicit(_), Some(first), Some(factor), Some(cap), Some(retries)) => {
             (first, factor, cap, retries)
@@ -70,7 +76,7 @@ fn grown(asked: &v1::ExponentialWaits, present: RetryDelays, validator: &mut Val
                 "the current policy is an explicit list of waits: provide a new list, or switch to exponential \
                  backoff by setting first, factor, cap and retries together",
             );
-            return present;
+            return current;
         }
     };
     RetryDelays::Exponential {
@@ -92,7 +98,7 @@ mod tests {
         Some(prost_types::Duration { seconds, nanos: 0 })
     }
 
-    fn growing(first: u64, factor: u32, cap: u64, retries: u32) -> RetryDelays {
+    fn exponential_waits(first: u64, factor: u32, cap: u64, retries: u32) -> RetryDelays {
         RetryDelays::Exponential {
             first: Span::from_secs(first),
             factor,
@@ -109,20 +115,20 @@ mod tests {
         }
     }
 
-    fn changed(present: &RetryPolicy, asked: v1::RetryPolicy) -> Result<RetryPolicy, ApiError> {
-        let mut validator = Validator::default();
-        let policy = over(Some(&asked), present.clone(), &mut validator);
+    fn try_merge(current: &RetryPolicy, requested: v1::RetryPolicy) -> Result<RetryPolicy, ApiError> {
+        let mut validator = FieldValidator::default();
+        let policy = merge_policy(Some(&requested), current.clone(), &mut validator);
         validator.finish(Some(policy))
     }
 
-    fn waits(growing: v1::ExponentialWaits) -> v1::RetryPolicy {
+    fn exponential_request(growing: v1::ExponentialWaits) -> v1::RetryPolicy {
         v1::RetryPolicy {
             waits: Some(retry_policy::Waits::Exponential(growing)),
             ..v1::RetryPolicy::default()
         }
     }
 
-    fn listed(lengths: Vec<Option<prost_types::Duration>>) -> v1::RetryPolicy {
+    fn explicit_request(lengths: Vec<Option<prost_types::Duration>>) -> v1::RetryPolicy {
         let waits = lengths.into_iter().flatten().collect();
         v1::RetryPolicy {
             waits: Some(retry_policy::Waits::Explicit(v1::ExplicitWaits { waits })),
@@ -130,55 +136,67 @@ mod tests {
         }
     }
 
-    fn retries(retries: u32) -> v1::RetryPolicy {
-        waits(v1::ExponentialWaits {
+    fn retries_request(retries: u32) -> v1::RetryPolicy {
+        exponential_request(v1::ExponentialWaits {
             retries: Some(retries),
             ..v1::ExponentialWaits::default()
         })
     }
 
     #[test]
-    fn a_change_of_one_part_leaves_the_others_as_they_are() {
-        let present = policy(growing(7, 3, 70, 5));
+    fn partial_update_keeps_other_fields() {
+        let current = policy(exponential_waits(7, 3, 70, 5));
         let window = v1::RetryPolicy {
             window: seconds(3600),
             floor: seconds(0),
             ..v1::RetryPolicy::default()
         };
 
-        assert_eq!(changed(&present, retries(2)).unwrap().waits, growing(7, 3, 70, 2));
-        assert_eq!(changed(&present, v1::RetryPolicy::default()), Ok(present.clone()));
         assert_eq!(
-            changed(&present, window),
+            try_merge(&current, retries_request(2)).unwrap().waits,
+            exponential_waits(7, 3, 70, 2)
+        );
+        assert_eq!(
+            try_merge(&current, v1::RetryPolicy::default()),
+            Ok(current.clone())
+        );
+        assert_eq!(
+            try_merge(&current, window),
             Ok(RetryPolicy {
                 window: Span::HOUR,
                 min_delay: Span::ZERO,
-                ..present
+                ..current
             })
         );
     }
 
     #[test]
-    fn listed_waits_become_growing_ones_only_as_a_whole() {
-        let present = policy(RetryDelays::Explicit(vec![Span::from_secs(1)]));
-        let complete = waits(v1::ExponentialWaits {
+    fn switch_to_exponential_needs_all_fields() {
+        let current = policy(RetryDelays::Explicit(vec![Span::from_secs(1)]));
+        let complete = exponential_request(v1::ExponentialWaits {
             first: seconds(7),
             factor: 3,
             cap: seconds(70),
             retries: Some(5),
         });
 
-        assert_eq!(changed(&present, complete).unwrap().waits, growing(7, 3, 70, 5));
         assert_eq!(
-            changed(&present, listed(vec![])).unwrap().waits,
+            try_merge(&current, complete).unwrap().waits,
+            exponential_waits(7, 3, 70, 5)
+        );
+        assert_eq!(
+            try_merge(&current, explicit_request(vec![])).unwrap().waits,
             RetryDelays::Explicit(vec![])
         );
         for (errors, field) in [
-            (retries(5), "retry.exponential"),
-            (listed(vec![seconds(1), seconds(-1)]), "retry.explicit.waits"),
+            (retries_request(5), "retry.exponential"),
+            (
+                explicit_request(vec![seconds(1), seconds(-1)]),
+                "retry.explicit.waits",
+            ),
         ] {
-            let refused = changed(&present, errors);
-            assert!(matches!(refused, Err(ApiError::Invalid(errors)) if errors[0].field == field));
+            let rejected = try_merge(&current, errors);
+            assert!(matches!(rejected, Err(ApiError::Invalid(errors)) if errors[0].field == field));
         }
     }
 }

@@ -12,17 +12,17 @@ use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::limits;
 use tokio::time::Instant;
 
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
-use crate::operations::settings::credentials::GivenCredential;
+use crate::operations::settings::credentials::SuppliedCredential;
 use crate::operations::settings::destinations::DestinationWithCredential;
-use crate::operations::settings::lookup::{Change, ObjectRef};
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::lookup::{ObjectChange, ObjectRef};
+use crate::operations::settings::validator::FieldValidator;
 
 /// The maximum number of times that a rotation is tried if the destination keeps changing concurrently.
-const TRIES: u32 = 4;
+const TRIES_MAX: u32 = 4;
 
-impl Operations {
+impl ApiOperations {
     /// Gives a destination a new credential. Returns once every new attempt uses it.
     pub(crate) async fn rotate_credential(
         &self,
@@ -30,19 +30,19 @@ impl Operations {
         actor: Actor,
         deadline: Instant,
     ) -> Result<DestinationWithCredential, ApiError> {
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(request.request_id);
-        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-        let id: Option<DestinationId> = validator.id("destination", &request.destination);
-        validator.size("credential", &request.credential, limits::CREDENTIAL_BYTES_MAX);
-        let overlap = validator.span("overlap", request.overlap.as_ref());
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(request.request_id);
+        let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+        let id: Option<DestinationId> = validator.parse_id("destination", &request.destination);
+        validator.check_length("credential", &request.credential, limits::CREDENTIAL_BYTES_MAX);
+        let overlap = validator.parse_duration("overlap", request.overlap.as_ref());
         let overlap = overlap.unwrap_or(limits::CREDENTIAL_OVERLAP_DEFAULT);
         if overlap > limits::CREDENTIAL_OVERLAP_MAX {
             validator.reject("overlap", format!("must be at most 7 days, got {overlap}"));
         }
         let (tenant, id) = validator.finish(tenant.zip(id))?;
 
-        let change = Change {
+        let change = ObjectChange {
             tenant: tenant.clone(),
             object: ObjectRef::Destination(id.clone()),
             act: RequestOperation::Rotate,
@@ -50,22 +50,22 @@ impl Operations {
         };
         let mut tries = 0;
         let proposed = loop {
-            let present = self.present_destination(&change, &id, deadline).await?;
+            let current = self.current_destination(&change, &id, deadline).await?;
             // Skip the version check for a repeated request, which gets its original result regardless of the current
             // version.
             if request.version != 0
-                && request.version != present.version
-                && self.remembered(&change, deadline).await?.is_none()
+                && request.version != current.version
+                && self.find_earlier_request(&change, deadline).await?.is_none()
             {
-                return Err(ApiError::VersionMoved {
-                    present: present.version,
+                return Err(ApiError::VersionConflict {
+                    current: current.version,
                 });
             }
             let sealed = self
-                .next_credential(&tenant, &present, request.credential.as_bytes())
+                .build_next_credential(&tenant, &current, request.credential.as_bytes())
                 .and_then(|plain| {
-                    let expires = self.certificate_expiry(&plain, present.spec.certificate_expires)?;
-                    Ok((self.seal(&tenant, &id, &plain)?, expires))
+                    let expires = self.certificate_expiry(&plain, current.spec.certificate_expires)?;
+                    Ok((self.seal_credential(&tenant, &id, &plain)?, expires))
                 });
             let (credential, certificate_expires) = match sealed {
                 Ok(sealed) => sealed,
@@ -90,56 +90,60 @@ impl Operations {
                 overlap,
                 // Require the version that was read, so that the fields copied from the current credential cannot have
                 // changed in the meantime.
-                version: present.version,
+                version: current.version,
                 request_id: change.request_id.clone(),
                 actor: Some(actor.clone()),
             });
             tries += 1;
             match self.propose_for_destination(command, deadline).await {
-                Err(ApiError::VersionMoved { .. }) if request.version == 0 && tries < TRIES => {}
+                Err(ApiError::VersionConflict { .. }) if request.version == 0 && tries < TRIES_MAX => {}
                 done => break done?,
             }
         };
-        self.fence(&proposed, deadline).await?;
-        let current = self.destination_at(&proposed, deadline, &tenant, id).await?;
-        let given = GivenCredential {
+        self.await_fence(&proposed, deadline).await?;
+        let current = self
+            .read_back_destination(&proposed, deadline, &tenant, id)
+            .await?;
+        let supplied = SuppliedCredential {
             credential: request.credential.as_bytes(),
             request_id: &change.request_id,
             complete: false,
         };
         Ok(DestinationWithCredential {
-            credential: self.visible_credential(&proposed, &tenant, &current, &given)?,
+            credential: self.visible_credential(&proposed, &tenant, &current, &supplied)?,
             destination: current,
             token: proposed.token,
         })
     }
 
     /// Builds the new credential.
-    fn next_credential(
+    fn build_next_credential(
         &self,
         tenant: &TenantId,
-        present: &Destination,
-        given: &[u8],
+        current: &Destination,
+        supplied: &[u8],
     ) -> Result<Bytes, ApiError> {
-        let kind = &present.spec.kind;
-        let mut validator = Validator::default();
-        let next_credential = match self.open_credential(tenant, present) {
-            Ok(before) => registry::rotate_credential(kind, given, &before),
+        let kind = &current.spec.kind;
+        let mut validator = FieldValidator::default();
+        let next_credential = match self.open_credential(tenant, current) {
+            Ok(before) => registry::rotate_credential(kind, supplied, &before),
             // This node cannot decrypt the current credential. The rotation can still proceed if it needs no field of
             // that credential. This lets a user replace a credential whose encryption key was lost.
-            Err(locked) => match validator.adapter_result(registry::fields_kept_by_rotation(kind, given)) {
-                Some(kept) if !kept.is_empty() => return Err(cannot_keep(locked, &kept)),
-                Some(_) | None => registry::fill_credential(kind, given),
-            },
+            Err(locked) => {
+                match validator.collect_adapter_errors(registry::fields_kept_by_rotation(kind, supplied)) {
+                    Some(kept) if !kept.is_empty() => return Err(undecryptable_fields_error(locked, &kept)),
+                    Some(_) | None => registry::fill_credential(kind, supplied),
+                }
+            }
         };
-        let Some(credential) = validator.adapter_result(next_credential) else {
+        let Some(credential) = validator.collect_adapter_errors(next_credential) else {
             return validator.finish(None);
         };
         let plain = DestinationSpec {
             credential,
-            ..present.spec.clone()
+            ..current.spec.clone()
         };
-        validator.adapter_result(registry::open(&plain, self.net()).map(|_| ()));
+        validator.collect_adapter_errors(registry::open(&plain, self.net()).map(|_| ()));
         validator.finish(Some(()))?;
         self.check_fields_format(&plain)?;
         self.check_issuer(&plain)?;
@@ -149,20 +153,24 @@ impl Operations {
 
 /// Creates the error for a rotation that needs fields from the current credential, when this node cannot decrypt that
 /// credential. Another node may have the encryption key.
-fn cannot_keep(locked: ApiError, kept: &[(&str, &str)]) -> ApiError {
-    let ApiError::Locked { why } = locked else {
+fn undecryptable_fields_error(locked: ApiError, kept: &[(&str, &str)]) -> ApiError {
+    let ApiError::Locked { reason } = locked else {
         return locked;
     };
     let fields: Vec<String> = kept
         .iter()
-        .map(|(name, none)| {
-            let none = if none.is_empty() { "\"\"" } else { none };
-            format!("credential.{name} ({none} if unused)")
+        .map(|(name, empty_value)| {
+            let empty_value = if empty_value.is_empty() {
+                "\"\""
+            } else {
+                empty_value
+            };
+            format!("credential.{name} ({empty_value} if unused)")
         })
         .collect();
     ApiError::Locked {
-        why: format!(
-            "{why}; a rotation reads the stored credential to fill in the fields that you omit, so if the \
+        reason: format!(
+            "{reason}; a rotation reads the stored credential to fill in the fields that you omit, so if the \
              encryption key is lost, also specify {}",
             fields.join(", ")
         ),

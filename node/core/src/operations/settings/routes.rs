@@ -16,14 +16,14 @@ use pushrail_scripts::ScriptKind;
 use tokio::time::Instant;
 
 use crate::convert;
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
 use crate::operations::patterns;
-use crate::operations::settings::lookup::{Change, ObjectRef};
-use crate::operations::settings::validator::Validator;
-use crate::operations::settings::{Removal, read_back};
+use crate::operations::settings::lookup::{ObjectChange, ObjectRef};
+use crate::operations::settings::validator::FieldValidator;
+use crate::operations::settings::{DeleteRequest, map_read_back_error};
 
-impl Operations {
+impl ApiOperations {
     /// Creates a route.
     pub(crate) async fn create_route(
         &self,
@@ -31,12 +31,13 @@ impl Operations {
         actor: Actor,
         deadline: Instant,
     ) -> Result<(Route, ConsistencyToken), ApiError> {
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(request.request_id);
-        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-        let id = validator.id_or_derived("route", &request.route, &["route", &request.tenant, &request_id]);
-        let patterns = patterns::requested(&mut validator, Some(request.pattern), &request.patterns, None);
-        let destination = validator.id("destination", &request.destination);
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(request.request_id);
+        let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+        let id =
+            validator.parse_or_derive_id("route", &request.route, &["route", &request.tenant, &request_id]);
+        let patterns = patterns::from_request(&mut validator, Some(request.pattern), &request.patterns, None);
+        let destination = validator.parse_id("destination", &request.destination);
         let all = tenant.zip(id).zip(patterns.zip(destination));
         let ((tenant, id), (patterns, destination)) = validator.finish(all)?;
         self.check_script(&tenant, ScriptKind::Filter, &request.filter)
@@ -51,7 +52,7 @@ impl Operations {
             request_id,
             actor: Some(actor),
         });
-        self.route_after(command, &tenant, id, deadline).await
+        self.propose_and_read_route(command, &tenant, id, deadline).await
     }
 
     /// Changes a route.
@@ -66,14 +67,14 @@ impl Operations {
             request_id: String::new(),
             ..request.clone()
         });
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(request.request_id);
-        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-        let id: Option<RouteId> = validator.id("route", &request.route);
-        validator.version(request.version);
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(request.request_id);
+        let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+        let id: Option<RouteId> = validator.parse_id("route", &request.route);
+        validator.require_version(request.version);
         let destination: Option<DestinationId> = request
             .destination
-            .and_then(|destination| validator.id("destination", &destination));
+            .and_then(|destination| validator.parse_id("destination", &destination));
         let (tenant, id) = validator.finish(tenant.zip(id))?;
         let has_patterns = request.pattern.is_some() || !request.patterns.is_empty();
         if !has_patterns && destination.is_none() && request.filter.is_none() && request.disabled.is_none() {
@@ -82,7 +83,7 @@ impl Operations {
                 "nothing to update: specify at least one field",
             ));
         }
-        let change = Change {
+        let change = ObjectChange {
             tenant: tenant.clone(),
             object: ObjectRef::Route(id.clone()),
             act: RequestOperation::Update,
@@ -92,15 +93,15 @@ impl Operations {
             let id = id.clone();
             move |view: &dyn StoreReader, tenant: &Tenant| config::route(view, tenant, &id)
         };
-        let mut route = self.present(&change, deadline, query).await?;
+        let mut route = self.read_current(&change, deadline, query).await?;
         // A request for an older version is either a repeat or a conflict, and the state machine ignores the new values
         // in both cases. So do not validate those values against the current route, which the caller has not seen.
         if request.version >= route.version {
             if has_patterns {
-                let mut validator = Validator::default();
+                let mut validator = FieldValidator::default();
                 let current = Some(&route.patterns);
                 let patterns =
-                    patterns::requested(&mut validator, request.pattern, &request.patterns, current);
+                    patterns::from_request(&mut validator, request.pattern, &request.patterns, current);
                 route.patterns = validator.finish(patterns)?;
             }
             if let Some(filter) = request.filter {
@@ -120,19 +121,19 @@ impl Operations {
             content_hash,
             actor: Some(actor),
         });
-        self.route_after(command, &tenant, id, deadline).await
+        self.propose_and_read_route(command, &tenant, id, deadline).await
     }
 
     /// Removes a route.
     pub(crate) async fn delete_route(
         &self,
-        removal: Removal,
+        removal: DeleteRequest,
         deadline: Instant,
     ) -> Result<ConsistencyToken, ApiError> {
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(removal.request_id);
-        let tenant: Option<TenantId> = validator.id("tenant", &removal.tenant);
-        let id: Option<RouteId> = validator.id("route", &removal.object);
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(removal.request_id);
+        let tenant: Option<TenantId> = validator.parse_id("tenant", &removal.tenant);
+        let id: Option<RouteId> = validator.parse_id("route", &removal.object);
         let (tenant, id) = validator.finish(tenant.zip(id))?;
         let command = Command::RemoveRoute(RemoveRoute {
             tenant,
@@ -143,12 +144,12 @@ impl Operations {
         });
         let proposed = self.propose(command, deadline).await?;
         let Response::Route { .. } = proposed.response else {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         };
         Ok(proposed.token)
     }
 
-    async fn route_after(
+    async fn propose_and_read_route(
         &self,
         command: Command,
         tenant: &TenantId,
@@ -157,15 +158,18 @@ impl Operations {
     ) -> Result<(Route, ConsistencyToken), ApiError> {
         let proposed = self.propose(command, deadline).await?;
         let Response::Route { number, .. } = proposed.response else {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         };
         let query = move |view: &dyn StoreReader, tenant: &Tenant| config::route(view, tenant, &id);
-        let read = self.query_tenant_by(Freshness::AtLeast(proposed.token), deadline, tenant, query);
-        let read = read.await.map_err(|error| read_back(error, "route"))?.value;
+        let read = self.query_tenant_until(Freshness::AtLeast(proposed.token), deadline, tenant, query);
+        let read = read
+            .await
+            .map_err(|error| map_read_back_error(error, "route"))?
+            .value;
         // If the route's internal number differs, the route was deleted in the meantime and its id was reused.
         let current = read.filter(|route| route.first == number);
         Ok((
-            current.ok_or(ApiError::Removed { what: "route" })?,
+            current.ok_or(ApiError::Removed { resource: "route" })?,
             proposed.token,
         ))
     }
@@ -173,19 +177,19 @@ impl Operations {
 
 /// Validates the subscription of a new destination, except for its filter. A generated route id is derived from
 /// `parts`, which identify the request.
-pub(super) fn subscription(
-    validator: &mut Validator,
-    given: v1::Subscription,
+pub(super) fn validate_subscription(
+    validator: &mut FieldValidator,
+    input: v1::Subscription,
     parts: &[&str],
 ) -> Option<Subscription> {
-    let route = match given.route.as_str() {
-        "" => validator.id_or_derived("route", "", parts),
-        id => validator.id("subscription.route", id),
+    let route = match input.route.as_str() {
+        "" => validator.parse_or_derive_id("route", "", parts),
+        id => validator.parse_id("subscription.route", id),
     };
-    let patterns = patterns::parse(validator, "subscription.patterns", &given.patterns);
+    let patterns = patterns::parse(validator, "subscription.patterns", &input.patterns);
     Some(Subscription {
         route: route?,
         patterns: patterns?,
-        filter: given.filter,
+        filter: input.filter,
     })
 }

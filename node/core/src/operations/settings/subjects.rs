@@ -13,12 +13,12 @@ use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
 
-impl Operations {
+impl ApiOperations {
     /// Returns the issuer's URL and the tenant's subject. Fails if the issuer is off.
-    pub(crate) async fn subject(
+    pub(crate) async fn get_or_create_subject(
         &self,
         tenant: &TenantId,
         deadline: Instant,
@@ -33,7 +33,7 @@ impl Operations {
         let mut freshness = Freshness::Linearizable;
         loop {
             let found = self
-                .query_tenant_by(freshness, deadline, tenant, find)
+                .query_tenant_until(freshness, deadline, tenant, find)
                 .await?
                 .value;
             if found.issuer.is_empty() {
@@ -48,14 +48,14 @@ impl Operations {
             });
             let proposed = self.propose(command, deadline).await?;
             if proposed.response != Response::Done {
-                return Err(ApiError::unexpected(&proposed.response));
+                return Err(ApiError::from_unexpected_response(&proposed.response));
             }
             freshness = Freshness::AtLeast(proposed.token);
         }
     }
 
     /// Makes sure that the tenant has a subject if this destination uses keyless access.
-    pub(in crate::operations) async fn prepare_subject(
+    pub(in crate::operations) async fn ensure_subject(
         &self,
         tenant: &TenantId,
         spec: &DestinationSpec,
@@ -64,8 +64,8 @@ impl Operations {
         let Some(field) = registry::identity_field(spec) else {
             return Ok(());
         };
-        match Box::pin(self.subject(tenant, deadline)).await {
-            Err(ApiError::IssuerOff) => Err(not_enabled(field)),
+        match Box::pin(self.get_or_create_subject(tenant, deadline)).await {
+            Err(ApiError::IssuerOff) => Err(keyless_disabled_error(field)),
             other => other.map(drop),
         }
     }
@@ -73,13 +73,15 @@ impl Operations {
     /// Rejects a destination that uses keyless access while the issuer is off.
     pub(super) fn check_issuer(&self, spec: &DestinationSpec) -> Result<(), ApiError> {
         match registry::identity_field(spec) {
-            Some(field) if !query::issuer(&self.replica().view())?.is_enabled() => Err(not_enabled(field)),
+            Some(field) if !query::issuer(&self.replica().view())?.is_enabled() => {
+                Err(keyless_disabled_error(field))
+            }
             Some(_) | None => Ok(()),
         }
     }
 }
 
-fn not_enabled(field: &str) -> ApiError {
-    let why = "keyless access is not enabled; an operator must first set the public URL of the OpenID Connect issuer";
-    ApiError::invalid(field, why)
+fn keyless_disabled_error(field: &str) -> ApiError {
+    let reason = "keyless access is not enabled; an operator must first set the public URL of the OpenID Connect issuer";
+    ApiError::invalid(field, reason)
 }

@@ -17,14 +17,14 @@ use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::convert;
-use crate::operations::Operations;
-use crate::operations::error::{ApiError, applied_but};
-use crate::operations::settings::lookup::{Change, ObjectRef};
-use crate::operations::settings::read_back;
-use crate::operations::settings::validator::Validator;
+use crate::operations::ApiOperations;
+use crate::operations::error::{ApiError, read_back_error};
+use crate::operations::settings::lookup::{ObjectChange, ObjectRef};
+use crate::operations::settings::map_read_back_error;
+use crate::operations::settings::validator::FieldValidator;
 
 /// The result of a request to create a tenant.
-pub(crate) struct Created {
+pub(crate) struct CreateTenantResult {
     pub(crate) tenant: Tenant,
     /// Whether another request had already created the tenant.
     pub(crate) existed: bool,
@@ -32,40 +32,40 @@ pub(crate) struct Created {
 }
 
 /// The result of a request to delete a tenant.
-pub(crate) struct Deleted {
+pub(crate) struct DeleteTenantResult {
     /// Whether the deletion continues in the background.
     pub(crate) running: bool,
     pub(crate) token: ConsistencyToken,
 }
 
-impl Operations {
+impl ApiOperations {
     /// Creates a tenant. With `if_not_exists`, returns an existing tenant instead of failing.
     pub(crate) async fn create_tenant(
         &self,
         request: CreateTenantRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<Created, ApiError> {
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(request.request_id);
+    ) -> Result<CreateTenantResult, ApiError> {
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(request.request_id);
         let id: Option<TenantId> =
-            validator.id_or_derived("tenant", &request.tenant, &["tenant", &request_id]);
+            validator.parse_or_derive_id("tenant", &request.tenant, &["tenant", &request_id]);
         if request.if_not_exists && request.tenant.is_empty() {
             validator.reject("tenant", "is required with `if_not_exists`");
         }
-        validator.description(&request.description);
+        validator.check_description(&request.description);
         let display_name = Some(request.display_name.as_str()).filter(|name| !name.is_empty());
         check_profile(&mut validator, display_name, request.labels.as_ref());
-        let retention = validator.retention(request.retention.as_ref());
+        let retention = validator.check_retention(request.retention.as_ref());
         let id = validator.finish(id)?;
-        let profile = self.profile(Profile::default(), display_name, request.labels)?;
+        let profile = self.merge_profile(Profile::default(), display_name, request.labels)?;
         let command = Command::PutTenant(PutTenant {
             profile,
             id: id.clone(),
             description: request.description,
             retention,
-            recipients: self.recipients(&request.recipients)?,
-            quota: request.quota.map(convert::quota).unwrap_or_default(),
+            recipients: self.validate_recipients(&request.recipients)?,
+            quota: request.quota.map(convert::quota_from_proto).unwrap_or_default(),
             request_id,
             actor: Some(actor),
         });
@@ -79,9 +79,9 @@ impl Operations {
         let existed = request.if_not_exists && proposed.response == id_taken;
         let tenant = match existed {
             true => self.existing_tenant(&proposed, &id, deadline).await?,
-            false => self.tenant_after(&proposed, &id, deadline).await?,
+            false => self.read_back_tenant(&proposed, &id, deadline).await?,
         };
-        Ok(Created {
+        Ok(CreateTenantResult {
             tenant,
             existed,
             token: proposed.token,
@@ -100,57 +100,62 @@ impl Operations {
             request_id: String::new(),
             ..request.clone()
         });
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(request.request_id);
-        let id: Option<TenantId> = validator.id("tenant", &request.tenant);
-        validator.version(request.version);
-        let retention = validator.retention(request.retention.as_ref());
-        let keeps_as_it_does = retention == Retention::default() && !request.retention_reset;
-        let recipients = self.recipients(&request.recipients)?;
-        let seals_as_it_does = recipients.is_empty() && !request.recipients_reset;
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(request.request_id);
+        let id: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+        validator.require_version(request.version);
+        let retention = validator.check_retention(request.retention.as_ref());
+        let retention_unchanged = retention == Retention::default() && !request.retention_reset;
+        let recipients = self.validate_recipients(&request.recipients)?;
+        let recipients_unchanged = recipients.is_empty() && !request.recipients_reset;
         let display_name = request.display_name.as_deref();
         check_profile(&mut validator, display_name, request.labels.as_ref());
         let sets_text = request.description.is_some() || display_name.is_some() || request.labels.is_some();
-        if !sets_text && keeps_as_it_does && seals_as_it_does && request.quota.is_none() {
+        if !sets_text && retention_unchanged && recipients_unchanged && request.quota.is_none() {
             validator.reject("description", "nothing to update: specify at least one field");
         }
         if let Some(description) = &request.description {
-            validator.description(description);
+            validator.check_description(description);
         }
         let id = validator.finish(id)?;
-        let change = Change {
+        let change = ObjectChange {
             tenant: id.clone(),
             object: ObjectRef::Tenant,
             act: RequestOperation::Update,
             request_id,
         };
-        let present = self
-            .present(&change, deadline, |_, tenant| Ok(Some(tenant.clone())))
+        let stored_tenant = self
+            .read_current(&change, deadline, |_, tenant| Ok(Some(tenant.clone())))
             .await?;
-        // It is safe to fill in values from `present`. If the tenant changes in the meantime, its version changes too,
+        // It is safe to fill in values from `stored_tenant`. If the tenant changes in the meantime, its version changes too,
         // and the command is rejected.
         let current = match request.retention_reset {
             true => Retention::default(),
-            false => present.retention,
+            false => stored_tenant.retention,
         };
         let command = Command::UpdateTenant(UpdateTenant {
             id: id.clone(),
-            description: request.description.unwrap_or(present.description),
-            profile: self.profile(present.profile, display_name, request.labels)?,
+            description: request.description.unwrap_or(stored_tenant.description),
+            profile: self.merge_profile(stored_tenant.profile, display_name, request.labels)?,
             retention: retention.with_fallback(current),
-            recipients: if seals_as_it_does {
-                present.recipients
+            recipients: if recipients_unchanged {
+                stored_tenant.recipients
             } else {
                 recipients
             },
-            quota: request.quota.map_or(present.quota, convert::quota),
+            quota: request
+                .quota
+                .map_or(stored_tenant.quota, convert::quota_from_proto),
             version: request.version,
             request_id: change.request_id,
             content_hash,
             actor: Some(actor),
         });
         let proposed = self.propose(command, deadline).await?;
-        Ok((self.tenant_after(&proposed, &id, deadline).await?, proposed.token))
+        Ok((
+            self.read_back_tenant(&proposed, &id, deadline).await?,
+            proposed.token,
+        ))
     }
 
     /// Deletes an empty tenant. With `cascade`, starts deleting the tenant and everything in it.
@@ -159,10 +164,10 @@ impl Operations {
         request: DeleteTenantRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<Deleted, ApiError> {
-        let mut validator = Validator::default();
-        let request_id = validator.request_id(request.request_id);
-        let id: Option<TenantId> = validator.id("tenant", &request.tenant);
+    ) -> Result<DeleteTenantResult, ApiError> {
+        let mut validator = FieldValidator::default();
+        let request_id = validator.request_id_or_new(request.request_id);
+        let id: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
         if request.erase_payloads && !request.cascade {
             validator.reject("erase_payloads", "requires `cascade`");
         }
@@ -186,9 +191,9 @@ impl Operations {
         });
         let proposed = self.propose(command, deadline).await?;
         let Response::Tenant { .. } = proposed.response else {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         };
-        Ok(Deleted {
+        Ok(DeleteTenantResult {
             running: false,
             token: proposed.token,
         })
@@ -198,29 +203,29 @@ impl Operations {
         &self,
         removal: StartTenantRemoval,
         deadline: Instant,
-    ) -> Result<Deleted, ApiError> {
-        self.require_third_format("cascade")?;
+    ) -> Result<DeleteTenantResult, ApiError> {
+        self.require_format_v3("cascade")?;
         let partition = Partition::for_tenant(&removal.id);
         let proposed = self
             .propose(Command::StartTenantRemoval(removal), deadline)
             .await?;
         let Response::Tenant { number, .. } = proposed.response else {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         };
         // The command has revoked keys and removed destinations. Wait until no node uses them any more.
-        self.fence_everywhere(proposed.index, deadline).await?;
-        let read = self.query_by(Freshness::AtLeast(proposed.token), deadline, move |view| {
+        self.await_applied_on_all_nodes(proposed.index, deadline).await?;
+        let read = self.query_until(Freshness::AtLeast(proposed.token), deadline, move |view| {
             config::tenant_by_number(view, partition, number)
         });
-        let tenant = read.await.map_err(applied_but)?.value;
-        Ok(Deleted {
+        let tenant = read.await.map_err(read_back_error)?.value;
+        Ok(DeleteTenantResult {
             running: tenant.is_some_and(|tenant| tenant.deleting),
             token: proposed.token,
         })
     }
 
     /// Returns `current`, updated with the fields that the request sets.
-    fn profile(
+    fn merge_profile(
         &self,
         current: Profile,
         display_name: Option<&str>,
@@ -231,9 +236,9 @@ impl Operations {
             labels: labels.map_or(current.labels, |labels| labels.labels),
         };
         if !profile.display_name.is_empty() {
-            self.require_third_format("display_name")?;
+            self.require_format_v3("display_name")?;
         } else if !profile.labels.is_empty() {
-            self.require_third_format("labels")?;
+            self.require_format_v3("labels")?;
         }
         Ok(profile)
     }
@@ -245,45 +250,45 @@ impl Operations {
         id: &TenantId,
         deadline: Instant,
     ) -> Result<Tenant, ApiError> {
-        let wanted = id.clone();
-        let read = self.query_by(Freshness::AtLeast(proposed.token), deadline, move |view| {
-            config::tenant(view, &wanted)
+        let tenant_id = id.clone();
+        let read = self.query_until(Freshness::AtLeast(proposed.token), deadline, move |view| {
+            config::tenant(view, &tenant_id)
         });
         let tenant = read.await?.value.filter(|tenant| !tenant.deleting);
         tenant.ok_or_else(|| ApiError::TenantDeleting { id: id.to_string() })
     }
 
     /// Reads the tenant that `proposed` created or changed.
-    async fn tenant_after(
+    async fn read_back_tenant(
         &self,
         proposed: &AppliedProposal,
         id: &TenantId,
         deadline: Instant,
     ) -> Result<Tenant, ApiError> {
         let Response::Tenant { number, .. } = proposed.response else {
-            return Err(ApiError::unexpected(&proposed.response));
+            return Err(ApiError::from_unexpected_response(&proposed.response));
         };
         let read = self
-            .query_tenant_by(Freshness::AtLeast(proposed.token), deadline, id, |_, tenant| {
+            .query_tenant_until(Freshness::AtLeast(proposed.token), deadline, id, |_, tenant| {
                 Ok(tenant.clone())
             })
             .await;
-        let current = read.map_err(|error| read_back(error, "tenant"))?.value;
+        let current = read.map_err(|error| map_read_back_error(error, "tenant"))?.value;
         // The tenant was deleted in the meantime, and a new tenant has its id.
         if current.number != number {
-            return Err(ApiError::Removed { what: "tenant" });
+            return Err(ApiError::Removed { resource: "tenant" });
         }
         Ok(current)
     }
 }
 
-fn check_profile(validator: &mut Validator, display_name: Option<&str>, labels: Option<&Labels>) {
+fn check_profile(validator: &mut FieldValidator, display_name: Option<&str>, labels: Option<&Labels>) {
     let display_name = display_name.unwrap_or_default();
-    validator.size("display_name", display_name, limits::DISPLAY_NAME_BYTES_MAX);
+    validator.check_length("display_name", display_name, limits::DISPLAY_NAME_BYTES_MAX);
     if display_name.contains(char::is_control) {
         validator.reject("display_name", "must be one line without control characters");
     }
     if let Some(labels) = labels {
-        validator.texts("labels", &labels.labels);
+        validator.check_string_map("labels", &labels.labels);
     }
 }

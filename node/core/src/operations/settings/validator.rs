@@ -23,22 +23,22 @@ const FACTOR_MAX: u32 = 100;
 
 /// The errors found so far.
 #[derive(Debug, Default)]
-pub(crate) struct Validator {
+pub(crate) struct FieldValidator {
     errors: Vec<FieldError>,
 }
 
-impl Validator {
+impl FieldValidator {
     /// Adds an error.
-    pub(crate) fn reject(&mut self, field: &str, why: impl Into<String>) {
-        self.errors.push(FieldError::new(field, why));
+    pub(crate) fn reject(&mut self, field: &str, reason: impl Into<String>) {
+        self.errors.push(FieldError::new(field, reason));
     }
 
     /// Parses an id or a pattern.
-    pub(crate) fn id<T: FromStr<Err = InvalidId>>(&mut self, field: &str, text: &str) -> Option<T> {
+    pub(crate) fn parse_id<T: FromStr<Err = InvalidId>>(&mut self, field: &str, text: &str) -> Option<T> {
         match text.parse() {
             Ok(id) => Some(id),
             Err(invalid) => {
-                self.errors.push(FieldError::id(field, &invalid));
+                self.errors.push(FieldError::invalid_id(field, &invalid));
                 None
             }
         }
@@ -46,32 +46,35 @@ impl Validator {
 
     /// Parses the id that the caller chose or, if it is empty, derives an id from `parts`. `parts` includes the request
     /// id, so a repeated request creates the same object on any node.
-    pub(crate) fn id_or_derived<T: FromStr<Err = InvalidId>>(
+    pub(crate) fn parse_or_derive_id<T: FromStr<Err = InvalidId>>(
         &mut self,
         field: &str,
         text: &str,
         parts: &[&str],
     ) -> Option<T> {
         if text.is_empty() {
-            let made = format!("{field}-{:016x}", xxh3_64(parts.join("\0").as_bytes()));
-            return self.id(field, &made);
+            let derived = format!("{field}-{:016x}", xxh3_64(parts.join("\0").as_bytes()));
+            return self.parse_id(field, &derived);
         }
-        self.id(field, text)
+        self.parse_id(field, text)
     }
 
     /// Returns the caller's request id, or a new one.
-    pub(crate) fn request_id(&mut self, request_id: String) -> String {
+    pub(crate) fn request_id_or_new(&mut self, request_id: String) -> String {
         if request_id.is_empty() {
             return format!("req-{:032x}", rand::random::<u128>());
         }
         if request_id.len() > limits::REQUEST_ID_BYTES_MAX {
-            self.reject("request_id", too_long(&request_id, limits::REQUEST_ID_BYTES_MAX));
+            self.reject(
+                "request_id",
+                too_long_message(&request_id, limits::REQUEST_ID_BYTES_MAX),
+            );
         }
         request_id
     }
 
     /// Checks that the request specifies the object version that the caller last saw.
-    pub(crate) fn version(&mut self, version: u64) {
+    pub(crate) fn require_version(&mut self, version: u64) {
         if version == 0 {
             self.reject(
                 "version",
@@ -81,71 +84,71 @@ impl Validator {
     }
 
     /// Checks a description.
-    pub(crate) fn description(&mut self, description: &str) -> String {
-        self.size("description", description, limits::DESCRIPTION_BYTES_MAX);
+    pub(crate) fn check_description(&mut self, description: &str) -> String {
+        self.check_length("description", description, limits::DESCRIPTION_BYTES_MAX);
         description.to_owned()
     }
 
     /// Checks a map of short strings, such as labels.
-    pub(crate) fn texts(
+    pub(crate) fn check_string_map(
         &mut self,
         field: &str,
         texts: &BTreeMap<String, String>,
     ) -> BTreeMap<String, String> {
-        check_texts(field, texts, &mut self.errors);
+        validate_string_map(field, texts, &mut self.errors);
         texts.clone()
     }
 
     /// Checks the length of a string.
-    pub(crate) fn size(&mut self, field: &str, text: &str, bytes_max: usize) {
+    pub(crate) fn check_length(&mut self, field: &str, text: &str, bytes_max: usize) {
         if text.len() > bytes_max {
-            self.reject(field, too_long(text, bytes_max));
+            self.reject(field, too_long_message(text, bytes_max));
         }
     }
 
     /// Checks a limit on events per second. 0 selects the destination type's default.
-    pub(crate) fn rate_limit(&mut self, rate_limit: u32) -> u32 {
+    pub(crate) fn check_rate_limit(&mut self, rate_limit: u32) -> u32 {
         if rate_limit > limits::DESTINATION_RATE_MAX {
-            let why = format!(
+            let reason = format!(
                 "must be at most {}, got {rate_limit}",
                 limits::DESTINATION_RATE_MAX
             );
-            self.reject("rate_limit", why);
+            self.reject("rate_limit", reason);
         }
         rate_limit
     }
 
     /// Checks how long a destination may fail before it is disabled. Zero means that it is never disabled.
-    pub(crate) fn disable_after(&mut self, after: Option<&prost_types::Duration>) -> Option<Span> {
-        let after = self.span("disable_after", after)?;
+    pub(crate) fn check_disable_after(&mut self, after: Option<&prost_types::Duration>) -> Option<Span> {
+        let after = self.parse_duration("disable_after", after)?;
         if after > Span::ZERO && !(limits::DISABLE_AFTER_MIN..=limits::DISABLE_AFTER_MAX).contains(&after) {
-            let why = format!(
+            let reason = format!(
                 "must be between 1h and 30d, or 0 to never disable the destination, got {}",
                 format_duration(after.as_duration())
             );
-            self.reject("disable_after", why);
+            self.reject("disable_after", reason);
         }
         Some(after)
     }
 
     /// Validates a destination's limit on concurrent requests. 0 selects the default.
-    pub(crate) fn concurrency(&mut self, concurrency: u32) -> u32 {
+    pub(crate) fn check_concurrency(&mut self, concurrency: u32) -> u32 {
         if concurrency == 0 {
             return limits::DESTINATION_CONCURRENCY_DEFAULT;
         }
         if concurrency > limits::DESTINATION_CONCURRENCY_MAX {
-            let why = format!(
+            let reason = format!(
                 "must be between 1 and {}, got {concurrency}",
                 limits::DESTINATION_CONCURRENCY_MAX
             );
-            self.reject("concurrency", why);
+            self.reject("concurrency", reason);
         }
         concurrency
     }
 
     /// Checks a tenant's retention.
-    pub(crate) fn retention(&mut self, retention: Option<&v1::Retention>) -> Retention {
-        let retention = convert::retention_of(retention);
+    pub(crate) fn check_retention(&mut self, retention: Option<&v1::Retention>) -> Retention {
+        let retention = convert::retention_from_proto(retention);
         for error in retention.bounds_violations() {
             self.reject(&format!("retention.{}", error.field), error.to_string());
         }
@@ -153,7 +156,11 @@ impl Validator {
     }
 
     /// Reads a duration, if there is one.
-    pub(crate) fn span(&mut self, field: &str, length: Option<&prost_types::Duration>) -> Option<Span> {
+    pub(crate) fn parse_duration(
+        &mut self,
+        field: &str,
+        length: Option<&prost_types::Duration>,
+    ) -> Option<Span> {
         let span = convert::span_of(length?);
         if span.is_none() {
             self.reject(field, "must not be negative");
@@ -162,18 +169,18 @@ impl Validator {
     }
 
     /// Applies changes to a retry policy and checks the result.
-    pub(crate) fn retry_policy(
+    pub(crate) fn merge_retry_policy(
         &mut self,
-        asked: Option<&v1::RetryPolicy>,
-        present: RetryPolicy,
+        requested: Option<&v1::RetryPolicy>,
+        current: RetryPolicy,
     ) -> RetryPolicy {
-        let policy = retries::over(asked, present, self);
-        self.retry(&policy);
+        let policy = retries::merge_policy(requested, current, self);
+        self.check_retry_policy(&policy);
         policy
     }
 
     /// Checks a retry policy.
-    fn retry(&mut self, policy: &RetryPolicy) {
+    fn check_retry_policy(&mut self, policy: &RetryPolicy) {
         let bound = |span: Span| span <= limits::RETRY_WINDOW_MAX;
         match &policy.waits {
             RetryDelays::Exponential {
@@ -182,17 +189,17 @@ impl Validator {
                 cap,
                 retries,
             } => {
-                self.wait("retry.exponential.first", *first);
+                self.check_retry_delay("retry.exponential.first", *first);
                 if !(1..=FACTOR_MAX).contains(factor) {
                     self.reject(
                         "retry.exponential.factor",
                         format!("must be between 1 and {FACTOR_MAX}, got {factor}"),
                     );
                 }
-                self.wait("retry.exponential.cap", *cap);
+                self.check_retry_delay("retry.exponential.cap", *cap);
                 if *retries > limits::RETRIES_MAX {
-                    let why = format!("must be at most {}, got {retries}", limits::RETRIES_MAX);
-                    self.reject("retry.exponential.retries", why);
+                    let reason = format!("must be at most {}, got {retries}", limits::RETRIES_MAX);
+                    self.reject("retry.exponential.retries", reason);
                 }
             }
             RetryDelays::Explicit(waits) => {
@@ -211,7 +218,7 @@ impl Validator {
                 }
             }
         }
-        self.wait("retry.window", policy.window);
+        self.check_retry_delay("retry.window", policy.window);
         if !bound(policy.min_delay) {
             self.reject(
                 "retry.floor",
@@ -220,7 +227,7 @@ impl Validator {
         }
     }
 
-    fn wait(&mut self, field: &str, wait: Span) {
+    fn check_retry_delay(&mut self, field: &str, wait: Span) {
         if wait == Span::ZERO || wait > limits::RETRY_WINDOW_MAX {
             self.reject(
                 field,
@@ -230,12 +237,12 @@ impl Validator {
     }
 
     /// Adds the errors that the destination type's adapter found.
-    pub(crate) fn adapter_result<T>(&mut self, checked: Result<T, Vec<InvalidField>>) -> Option<T> {
+    pub(crate) fn collect_adapter_errors<T>(&mut self, checked: Result<T, Vec<InvalidField>>) -> Option<T> {
         match checked {
             Ok(value) => Some(value),
             Err(invalid) => {
-                for InvalidField { field, reason: why } in invalid {
-                    let errors = FieldError { field, why };
+                for InvalidField { field, reason } in invalid {
+                    let errors = FieldError { field, reason };
                     // Skip duplicates, because parsing a credential and building the adapter's client from it can
                     // report the same error.
                     if !self.errors.contains(&errors) {
@@ -257,39 +264,43 @@ impl Validator {
 }
 
 /// Returns the error message for a string that is too long. It does not quote the string.
-pub(crate) fn too_long(text: &str, bytes_max: usize) -> String {
+pub(crate) fn too_long_message(text: &str, bytes_max: usize) -> String {
     format!("must be at most {bytes_max} bytes, got {}", text.len())
 }
 
 /// Checks a map of strings, such as attributes or labels. Reports an error for each entry that exceeds a limit. If the
 /// map as a whole exceeds a limit, reports an error for the field.
-pub(crate) fn check_texts(field: &str, texts: &BTreeMap<String, String>, errors: &mut Vec<FieldError>) {
-    let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+pub(crate) fn validate_string_map(
+    field: &str,
+    texts: &BTreeMap<String, String>,
+    errors: &mut Vec<FieldError>,
+) {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     let bytes: usize = texts.iter().map(|(name, text)| name.len() + text.len()).sum();
     let too_many = || {
         let count = texts.len();
-        let why = format!(
+        let reason = format!(
             "must have at most {TEXTS_MAX} entries and {TEXTS_BYTES_MAX} bytes in total, got {count} \
              entries and {bytes} bytes"
         );
-        FieldError::new(field, why)
+        FieldError::new(field, reason)
     };
     if texts.len() > TEXTS_MAX {
         return errors.push(too_many());
     }
     for (name, text) in texts {
         let shown: String = name.chars().take(TEXT_NAME_BYTES_MAX).collect();
-        let place = format!("{field}.{}", shown.escape_default());
-        if !(1..=TEXT_NAME_BYTES_MAX).contains(&name.len()) || !name.bytes().all(known) {
-            let why =
+        let path = format!("{field}.{}", shown.escape_default());
+        if !(1..=TEXT_NAME_BYTES_MAX).contains(&name.len()) || !name.bytes().all(is_allowed) {
+            let reason =
                 format!("the name must be 1 to {TEXT_NAME_BYTES_MAX} ASCII letters, digits, `-`, `_` or `.`");
-            errors.push(FieldError::new(&place, why));
+            errors.push(FieldError::new(&path, reason));
         } else if text.len() > TEXT_BYTES_MAX || text.chars().any(char::is_control) {
-            let why = format!(
+            let reason = format!(
                 "must be at most {TEXT_BYTES_MAX} bytes and contain no control characters, got {} bytes",
                 text.len()
             );
-            errors.push(FieldError::new(&place, why));
+            errors.push(FieldError::new(&path, reason));
         }
     }
     if bytes > TEXTS_BYTES_MAX {
@@ -304,25 +315,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_id_that_is_made_is_the_same_for_the_same_request() {
-        let made = |request_id: &str| {
-            let mut validator = Validator::default();
+    fn derived_id_is_stable_per_request() {
+        let derived = |request_id: &str| {
+            let mut validator = FieldValidator::default();
             validator
-                .id_or_derived::<TenantId>("tenant", "", &["tenant", request_id])
+                .parse_or_derive_id::<TenantId>("tenant", "", &["tenant", request_id])
                 .unwrap()
         };
 
-        assert_eq!(made("a"), made("a"));
-        assert_ne!(made("a"), made("b"));
+        assert_eq!(derived("a"), derived("a"));
+        assert_ne!(derived("a"), derived("b"));
     }
 
     #[test]
-    fn everything_wrong_is_said_at_once() {
-        let mut validator = Validator::default();
-        let id: Option<TenantId> = validator.id("tenant", "acme inc");
-        validator.description(&"x".repeat(2000));
-        validator.concurrency(1000);
-        validator.retry(&RetryPolicy {
+    fn reports_all_errors_at_once() {
+        let mut validator = FieldValidator::default();
+        let id: Option<TenantId> = validator.parse_id("tenant", "acme inc");
+        validator.check_description(&"x".repeat(2000));
+        validator.check_concurrency(1000);
+        validator.check_retry_policy(&RetryPolicy {
             waits: RetryDelays::Exponential {
                 first: Span::ZERO,
                 factor: 0,
@@ -355,10 +366,10 @@ mod tests {
     }
 
     #[test]
-    fn the_default_policy_is_within_its_own_bounds() {
-        let mut validator = Validator::default();
+    fn default_retry_policy_is_valid() {
+        let mut validator = FieldValidator::default();
 
-        validator.retry(&RetryPolicy::default());
+        validator.check_retry_policy(&RetryPolicy::default());
 
         assert_eq!(validator.finish(Some(())), Ok(()));
     }

@@ -6,49 +6,49 @@ use super::*;
 use crate::operations::error::FieldError;
 
 #[test]
-fn a_write_says_whether_it_was_accepted_and_a_read_does_not() {
-    let why = || "cut off".to_owned();
+fn only_write_errors_report_acceptance() {
+    let reason = || "cut off".to_owned();
     let table = [
         (
-            ApiError::Unknown { why: why() },
+            ApiError::Unknown { reason: reason() },
             Accepted::Unknown,
             Code::Unavailable,
         ),
         (
-            ApiError::FencePending { why: why() },
+            ApiError::FencePending { reason: reason() },
             Accepted::Unknown,
             Code::Unavailable,
         ),
         (
-            ApiError::NotAccepted { why: why() },
+            ApiError::NotAccepted { reason: reason() },
             Accepted::No,
             Code::Unavailable,
         ),
         (ApiError::RoutingUnsettled, Accepted::No, Code::Unavailable),
     ];
     for (error, accepted, code) in table {
-        let status = write(error.clone());
+        let status = from_write_error(error.clone());
         assert_eq!(failure::accepted(&status), Some(accepted), "{error:?}");
         assert_eq!(status.code(), code);
         assert!(failure::retry_after(&status).is_some(), "{error:?}");
-        assert_eq!(failure::accepted(&read(error)), None);
+        assert_eq!(failure::accepted(&from_read_error(error)), None);
     }
 }
 
 #[test]
-fn no_client_is_told_to_repeat_what_could_take_effect_twice() {
-    let why = || "cut off".to_owned();
+fn no_retry_hint_if_write_could_duplicate() {
+    let reason = || "cut off".to_owned();
     let unknown = [
-        ApiError::Unknown { why: why() },
-        ApiError::ReadBackFailed { why: why() },
-        ApiError::FencePending { why: why() },
+        ApiError::Unknown { reason: reason() },
+        ApiError::ReadBackFailed { reason: reason() },
+        ApiError::FencePending { reason: reason() },
     ];
-    let refused = [
-        ApiError::NotAccepted { why: why() },
+    let rejected = [
+        ApiError::NotAccepted { reason: reason() },
         ApiError::RoutingUnsettled,
         ApiError::Stopping,
-        ApiError::Busy { with: "events" },
-        ApiError::ScriptsUnavailable { why: why() },
+        ApiError::Busy { resource: "events" },
+        ApiError::ScriptsUnavailable { reason: reason() },
     ];
     let repeats = |status: Status| {
         let stop = status.metadata().get(RETRY_PUSHBACK).is_some();
@@ -58,24 +58,24 @@ fn no_client_is_told_to_repeat_what_could_take_effect_twice() {
     };
 
     for error in unknown {
-        assert!(!repeats(keyed_write("")(error.clone())), "{error:?}");
-        assert!(repeats(keyed_write("key")(error.clone())), "{error:?}");
-        assert!(repeats(write(error)));
+        assert!(!repeats(write_error_mapper("")(error.clone())), "{error:?}");
+        assert!(repeats(write_error_mapper("key")(error.clone())), "{error:?}");
+        assert!(repeats(from_write_error(error)));
     }
-    for error in refused {
-        assert!(repeats(keyed_write("")(error.clone())), "{error:?}");
+    for error in rejected {
+        assert!(repeats(write_error_mapper("")(error.clone())), "{error:?}");
     }
 }
 
 #[test]
-fn without_a_quorum_an_error_says_so_and_does_not_contradict_itself() {
-    let why = || "the first command has no response yet: not accepted: no leader is known".to_owned();
+fn no_quorum_error_message_is_consistent() {
+    let reason = || "the first command has no response yet: not accepted: no leader is known".to_owned();
 
-    let unknown = write(ApiError::Unknown { why: why() });
-    let refused = write(ApiError::NotAccepted {
-        why: "no leader is known".to_owned(),
+    let unknown = from_write_error(ApiError::Unknown { reason: reason() });
+    let rejected = from_write_error(ApiError::NotAccepted {
+        reason: "no leader is known".to_owned(),
     });
-    let unread = read(ApiError::NoLeader { why: why() });
+    let unread = from_read_error(ApiError::NoLeader { reason: reason() });
 
     assert_eq!(
         unknown.message(),
@@ -83,7 +83,7 @@ fn without_a_quorum_an_error_says_so_and_does_not_contradict_itself() {
          first command has no response yet: no leader is known)"
     );
     assert_eq!(
-        refused.message(),
+        rejected.message(),
         "not accepted by a majority of the nodes (no leader is known)"
     );
     assert!(
@@ -93,12 +93,14 @@ fn without_a_quorum_an_error_says_so_and_does_not_contradict_itself() {
 }
 
 #[test]
-fn of_a_change_that_stands_nobody_hears_that_it_was_not_accepted() {
+fn applied_change_is_never_reported_rejected() {
     let unread = ApiError::NotAccepted {
-        why: "no leader is known".to_owned(),
+        reason: "no leader is known".to_owned(),
     };
 
-    let status = write(ApiError::ReadBackFailed { why: unread.cause() });
+    let status = from_write_error(ApiError::ReadBackFailed {
+        reason: unread.into_cause(),
+    });
 
     assert_eq!(
         status.message(),
@@ -109,8 +111,8 @@ fn of_a_change_that_stands_nobody_hears_that_it_was_not_accepted() {
 }
 
 #[test]
-fn every_wrong_field_is_a_violation() {
-    let status = write(ApiError::Invalid(vec![
+fn each_invalid_field_becomes_violation() {
+    let status = from_write_error(ApiError::Invalid(vec![
         FieldError::new("event.payload", "too large"),
         FieldError::new("event.tenant", "not a name"),
     ]));
@@ -125,8 +127,8 @@ fn every_wrong_field_is_a_violation() {
 }
 
 #[test]
-fn a_missing_thing_is_named() {
-    let status = read(ApiError::NotFound {
+fn not_found_error_names_resource() {
+    let status = from_read_error(ApiError::NotFound {
         object_type: ObjectType::Tenant,
         id: "acme".to_owned(),
     });
@@ -141,9 +143,9 @@ fn a_missing_thing_is_named() {
 }
 
 #[test]
-fn what_is_wrong_inside_stays_inside() {
-    let status = read(ApiError::Unreadable {
-        why: "row 00ff is damaged".to_owned(),
+fn internal_error_details_are_hidden() {
+    let status = from_read_error(ApiError::Unreadable {
+        reason: "row 00ff is damaged".to_owned(),
     });
 
     assert_eq!(status.code(), Code::Internal);

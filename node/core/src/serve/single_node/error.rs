@@ -58,9 +58,9 @@ pub enum SingleNodeError {
 
 impl SingleNodeError {
     /// Returns the process's exit code.
-    pub(in crate::serve) fn code(&self) -> u8 {
+    pub(in crate::serve) fn exit_code(&self) -> u8 {
         match self {
-            Self::Directory(error) => exit::code(error.cause()),
+            Self::Directory(error) => exit::code_for(error.cause()),
             Self::NotEmpty { .. }
             | Self::KeyRingMissing(_)
             | Self::ExpectsPeers(_)
@@ -70,7 +70,7 @@ impl SingleNodeError {
     }
 
     /// Returns what the operator should do.
-    pub(in crate::serve) fn remedy(&self) -> &'static str {
+    pub(in crate::serve) fn suggested_fix(&self) -> &'static str {
         match self {
             Self::Directory(_) | Self::Write { .. } => {
                 "check that the node's user can write to the directory, and that the disk is not full"

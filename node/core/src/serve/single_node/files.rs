@@ -12,10 +12,10 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use crate::certificates::make::{self, Pair};
+use crate::certificates::generate::{self, CertificateKeyPair};
 use crate::config::Config;
-use crate::config::single_node::{CERTIFICATE, CERTIFICATE_KEY, KEY_RING, secrets};
-use crate::config::units;
+use crate::config::parsers;
+use crate::config::single_node::{CERTIFICATE, CERTIFICATE_KEY, KEY_RING, secrets_dir};
 use crate::serve::single_node::error::SingleNodeError;
 
 /// The file with the CA's certificate, which clients must trust.
@@ -28,16 +28,16 @@ pub(super) fn generate_keys(config: &Config) -> Result<(), SingleNodeError> {
         Ok(file) => file.is_file() && file.len() == 0,
         Err(error) => error.kind() == io::ErrorKind::NotFound,
     };
-    let key_ring = secrets(&config.data_dir).join(KEY_RING);
+    let key_ring = secrets_dir(&config.data_dir).join(KEY_RING);
     if config.generates_key_ring() && is_missing(&key_ring) {
         let key = STANDARD.encode(rand::random::<[u8; 32]>());
-        write(&key_ring, &format!("key-1:{key}\n"))?;
+        write_secret(&key_ring, &format!("key-1:{key}\n"))?;
     }
     if let Some(path) = &config.auth.bootstrap_key_file
         && is_missing(path)
     {
         let [high, low] = rand::random::<[u128; 2]>();
-        write(path, &format!("{high:032x}{low:032x}\n"))?;
+        write_secret(path, &format!("{high:032x}{low:032x}\n"))?;
     }
     Ok(())
 }
@@ -45,27 +45,27 @@ pub(super) fn generate_keys(config: &Config) -> Result<(), SingleNodeError> {
 /// Issues a new certificate for the node, and first generates a CA if there is none. Every start does this, so the
 /// certificate follows changes of the node's names, and a restart renews it.
 pub(super) fn generate_certificate(config: &Config) -> Result<(), SingleNodeError> {
-    let directory = secrets(&config.data_dir);
+    let directory = secrets_dir(&config.data_dir);
     let failed = |source: Box<dyn Error + Send + Sync>| SingleNodeError::Certificate {
         path: directory.clone(),
         source,
     };
     if !directory.join(AUTHORITY).exists() {
-        let authority = make::authority().map_err(|error| failed(error.into()))?;
+        let authority = generate::generate_authority().map_err(|error| failed(error.into()))?;
         create_directory(&directory).map_err(|error| failed(error.into()))?;
         // Order: write the certificate last, because it shows that the CA is complete.
-        write(&directory.join(AUTHORITY_KEY), &authority.key)?;
-        write(&directory.join(AUTHORITY), &authority.certificate)?;
+        write_secret(&directory.join(AUTHORITY_KEY), &authority.key)?;
+        write_secret(&directory.join(AUTHORITY), &authority.certificate)?;
     }
     let read = |name: &str| fs::read_to_string(directory.join(name)).map_err(|error| failed(error.into()));
-    let authority = Pair {
+    let authority = CertificateKeyPair {
         certificate: read(AUTHORITY)?,
         key: read(AUTHORITY_KEY)?,
     };
-    let node =
-        make::node(&authority, config.node_id.0, &names(config)).map_err(|error| failed(error.into()))?;
-    write(&directory.join(CERTIFICATE_KEY), &node.key)?;
-    write(&directory.join(CERTIFICATE), &node.certificate)
+    let node = generate::issue_node_certificate(&authority, config.node_id.0, &certificate_hosts(config))
+        .map_err(|error| failed(error.into()))?;
+    write_secret(&directory.join(CERTIFICATE_KEY), &node.key)?;
+    write_secret(&directory.join(CERTIFICATE), &node.certificate)
 }
 
 /// Creates a directory, if it does not exist, that only its owner can access.
@@ -74,13 +74,13 @@ pub(super) fn create_directory(path: &Path) -> io::Result<()> {
 }
 
 /// Returns the host names and IP addresses that the certificate is valid for.
-fn names(config: &Config) -> Vec<String> {
+fn certificate_hosts(config: &Config) -> Vec<String> {
     let mut names = BTreeSet::from(["localhost", "127.0.0.1", "::1"].map(str::to_owned));
     let host = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    names.extend((units::hosts().parse)(host.trim()).unwrap_or_default());
-    let listens = [config.listen.ip(), config.http_listen.ip()];
+    names.extend((parsers::host_list().parse)(host.trim()).unwrap_or_default());
+    let listen_ips = [config.listen.ip(), config.http_listen.ip()];
     names.extend(
-        listens
+        listen_ips
             .iter()
             .filter(|ip| !ip.is_unspecified())
             .map(ToString::to_string),
@@ -89,7 +89,7 @@ fn names(config: &Config) -> Vec<String> {
     names.into_iter().collect()
 }
 
-fn write(path: &Path, text: &str) -> Result<(), SingleNodeError> {
+fn write_secret(path: &Path, text: &str) -> Result<(), SingleNodeError> {
     let replace = || {
         let mut new = path.as_os_str().to_owned();
         new.push(".new");

@@ -7,9 +7,9 @@ use pushrail_raft::error::FailureCause;
 use super::*;
 
 /// The tasks that a running node consists of.
-fn tasks(running: &Running) -> Vec<AbortHandle> {
+fn task_abort_handles(running: &RunningNode) -> Vec<AbortHandle> {
     let mut tasks = vec![
-        &running.health_follower,
+        &running.health_task,
         &running.api_listener.task,
         &running.http_listener.task,
     ];
@@ -18,20 +18,20 @@ fn tasks(running: &Running) -> Vec<AbortHandle> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_has_failed_when_one_of_its_background_tasks_has_ended() {
+async fn background_task_exit_fails_node() {
     let clock = Arc::new(TestClock::new());
     let mut seen = Vec::new();
     loop {
         let dir = tempfile::tempdir().unwrap();
-        let running = node(dir.path(), &clock).await;
-        let Some(task) = tasks(&running).into_iter().nth(seen.len()) else {
+        let running = start_node(dir.path(), &clock).await;
+        let Some(task) = task_abort_handles(&running).into_iter().nth(seen.len()) else {
             break;
         };
-        let failed = running.failed();
+        let failed = running.wait_for_failure();
 
         task.abort();
 
-        let failure = timeout(SOON, failed).await.expect("the node has failed");
+        let failure = timeout(WAIT_TIMEOUT, failed).await.expect("the node has failed");
         assert_eq!(failure.cause, FailureCause::Internal, "{failure}");
         seen.push(failure.reason);
         running.stop().await;
@@ -44,10 +44,10 @@ async fn a_node_has_failed_when_one_of_its_background_tasks_has_ended() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_is_told_to_stop_has_not_failed() {
+async fn graceful_stop_is_not_failure() {
     let dir = tempfile::tempdir().unwrap();
-    let running = node(dir.path(), &Arc::new(TestClock::new())).await;
-    let failed = running.failed();
+    let running = start_node(dir.path(), &Arc::new(TestClock::new())).await;
+    let failed = running.wait_for_failure();
 
     running.stop().await;
 

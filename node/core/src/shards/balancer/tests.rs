@@ -2,7 +2,7 @@
 
 use super::*;
 
-const CALM: Conditions = Conditions {
+const STABLE: BalanceConditions = BalanceConditions {
     settled: true,
     all_reported: true,
     led_for: Duration::from_secs(60),
@@ -29,19 +29,19 @@ fn leadership(members: Vec<MemberView>) -> LeaderView {
     }
 }
 
-fn decide(
+fn moves_for(
     members: &[MemberView],
     assignment: &BTreeMap<ShardId, Ownership>,
-    conditions: Conditions,
+    conditions: BalanceConditions,
 ) -> Vec<ShardMove> {
-    let live = live(&leadership(members.to_vec()));
+    let live = live_members(&leadership(members.to_vec()));
     choose_moves(&live, members, assignment, conditions)
 }
 
 /// Returns an assignment that spreads the shards evenly over these nodes.
-fn spread(nodes: &[u64]) -> BTreeMap<ShardId, Ownership> {
+fn even_assignment(nodes: &[u64]) -> BTreeMap<ShardId, Ownership> {
     let nodes = nodes.iter().copied().map(NodeId).collect();
-    plan(&nodes, &BTreeMap::new())
+    plan_moves(&nodes, &BTreeMap::new())
         .into_iter()
         .map(|(shard, owner)| {
             let ownership = Ownership {
@@ -55,25 +55,25 @@ fn spread(nodes: &[u64]) -> BTreeMap<ShardId, Ownership> {
 }
 
 #[test]
-fn the_first_assignment_waits_for_those_who_have_not_reported_but_not_for_long() {
+fn first_assignment_waits_briefly_for_reports() {
     let members = [
         member(1, true, false),
         member(2, true, false),
         member(3, false, false),
     ];
-    let early = Conditions {
+    let early = BalanceConditions {
         settled: false,
         all_reported: false,
         led_for: Duration::from_millis(300),
         stable_for: Duration::ZERO,
     };
 
-    assert_eq!(decide(&members, &BTreeMap::new(), early), []);
-    let waited = Conditions {
-        led_for: FIRST_WAIT,
+    assert_eq!(moves_for(&members, &BTreeMap::new(), early), []);
+    let waited = BalanceConditions {
+        led_for: FIRST_ASSIGNMENT_WAIT,
         ..early
     };
-    let moves = decide(&members, &BTreeMap::new(), waited);
+    let moves = moves_for(&members, &BTreeMap::new(), waited);
 
     assert_eq!(moves.len(), 1024);
     assert!(moves.iter().all(|shard_move| shard_move.kind == MoveKind::Give
@@ -82,21 +82,21 @@ fn the_first_assignment_waits_for_those_who_have_not_reported_but_not_for_long()
 }
 
 #[test]
-fn a_silent_node_keeps_its_shards_while_it_may_hold_a_lease_and_loses_them_after() {
-    let assignment = spread(&[1, 2, 3]);
+fn silent_node_keeps_shards_until_lease_ends() {
+    let assignment = even_assignment(&[1, 2, 3]);
     let silent = [
         member(1, true, false),
         member(2, false, false),
         member(3, true, false),
     ];
-    let over = [
+    let lease_expired = [
         member(1, true, false),
         member(2, true, true),
         member(3, true, false),
     ];
 
-    assert_eq!(decide(&silent, &assignment, CALM), []);
-    let moves = decide(&over, &assignment, CALM);
+    assert_eq!(moves_for(&silent, &assignment, STABLE), []);
+    let moves = moves_for(&lease_expired, &assignment, STABLE);
 
     let lost = assignment
         .values()
@@ -111,36 +111,36 @@ fn a_silent_node_keeps_its_shards_while_it_may_hold_a_lease_and_loses_them_after
 }
 
 #[test]
-fn a_new_leader_takes_nothing_from_anybody_before_earlier_leases_are_over() {
-    let assignment = spread(&[1, 2, 3]);
+fn new_leader_waits_for_old_leases() {
+    let assignment = even_assignment(&[1, 2, 3]);
     let members = [
         member(1, true, false),
         member(2, true, true),
         member(3, true, false),
     ];
-    let unsettled = Conditions {
+    let unsettled = BalanceConditions {
         settled: false,
-        ..CALM
+        ..STABLE
     };
 
-    assert_eq!(decide(&members, &assignment, unsettled), []);
+    assert_eq!(moves_for(&members, &assignment, unsettled), []);
 }
 
 #[test]
-fn a_node_that_comes_back_gets_its_share_by_asking_some_at_a_time() {
-    let mut assignment = spread(&[1, 3]);
+fn returning_node_regains_shards_gradually() {
+    let mut assignment = even_assignment(&[1, 3]);
     let members = [
         member(1, true, false),
         member(2, true, false),
         member(3, true, false),
     ];
 
-    let just_back = Conditions {
+    let just_back = BalanceConditions {
         stable_for: Duration::from_millis(500),
-        ..CALM
+        ..STABLE
     };
-    assert_eq!(decide(&members, &assignment, just_back), []);
-    let moves = decide(&members, &assignment, CALM);
+    assert_eq!(moves_for(&members, &assignment, just_back), []);
+    let moves = moves_for(&members, &assignment, STABLE);
 
     assert_eq!(moves.len(), RELEASES_MAX);
     assert!(
@@ -153,15 +153,15 @@ fn a_node_that_comes_back_gets_its_share_by_asking_some_at_a_time() {
         assignment.get_mut(&shard_move.shard).unwrap().moving_to = Some(NodeId(2));
     }
     assert_eq!(
-        decide(&members, &assignment, CALM),
+        moves_for(&members, &assignment, STABLE),
         [],
         "no more until some are released"
     );
 }
 
 #[test]
-fn a_move_whose_old_owner_died_goes_where_it_was_going() {
-    let mut assignment = spread(&[1, 2, 3]);
+fn move_completes_after_old_owner_dies() {
+    let mut assignment = even_assignment(&[1, 2, 3]);
     let (shard, ownership) = assignment
         .iter_mut()
         .find(|(_, held)| held.owner == NodeId(2))
@@ -174,7 +174,7 @@ fn a_move_whose_old_owner_died_goes_where_it_was_going() {
         member(3, true, false),
     ];
 
-    let moves = decide(&members, &assignment, CALM);
+    let moves = moves_for(&members, &assignment, STABLE);
 
     let shard_move = moves.iter().find(|shard_move| shard_move.shard == shard).unwrap();
     assert_eq!(shard_move.kind, MoveKind::Give);
@@ -182,7 +182,7 @@ fn a_move_whose_old_owner_died_goes_where_it_was_going() {
 }
 
 #[test]
-fn a_node_that_has_yet_to_catch_up_is_given_nothing() {
+fn lagging_node_gets_no_shards() {
     let mut members = [
         member(1, true, false),
         member(2, true, false),
@@ -193,27 +193,27 @@ fn a_node_that_has_yet_to_catch_up_is_given_nothing() {
         ..MemberReport::default()
     });
 
-    assert_eq!(decide(&members, &spread(&[1, 3]), CALM), []);
-    let first = decide(&members, &BTreeMap::new(), CALM);
+    assert_eq!(moves_for(&members, &even_assignment(&[1, 3]), STABLE), []);
+    let first = moves_for(&members, &BTreeMap::new(), STABLE);
 
     assert_eq!(first.len(), 1024);
     assert!(first.iter().all(|shard_move| shard_move.to != NodeId(2)));
 }
 
 #[test]
-fn an_even_spread_is_left_alone() {
+fn balanced_assignment_needs_no_moves() {
     let members = [
         member(1, true, false),
         member(2, true, false),
         member(3, true, false),
     ];
 
-    assert_eq!(decide(&members, &spread(&[1, 2, 3]), CALM), []);
+    assert_eq!(moves_for(&members, &even_assignment(&[1, 2, 3]), STABLE), []);
 }
 
 #[test]
-fn a_node_that_is_about_to_stop_is_asked_for_all_its_shards_at_once_and_gets_none() {
-    let mut assignment = spread(&[1, 2, 3]);
+fn stopping_node_releases_all_shards_at_once() {
+    let mut assignment = even_assignment(&[1, 2, 3]);
     let mut members = [
         member(1, true, false),
         member(2, true, false),
@@ -230,13 +230,13 @@ fn a_node_that_is_about_to_stop_is_asked_for_all_its_shards_at_once_and_gets_non
         .unwrap();
     ownership.moving_to = Some(NodeId(2));
     let going = *going;
-    let just_now = Conditions {
+    let just_now = BalanceConditions {
         settled: false,
         stable_for: Duration::ZERO,
-        ..CALM
+        ..STABLE
     };
 
-    let moves = decide(&members, &assignment, just_now);
+    let moves = moves_for(&members, &assignment, just_now);
 
     let its_own = moves
         .iter()
@@ -255,7 +255,7 @@ fn a_node_that_is_about_to_stop_is_asked_for_all_its_shards_at_once_and_gets_non
 }
 
 #[test]
-fn a_drained_node_serves_only_where_no_other_lives() {
+fn drained_node_is_eligible_as_last_resort() {
     let drained = MemberReport {
         leaving: true,
         drained: true,
@@ -269,14 +269,21 @@ fn a_drained_node_serves_only_where_no_other_lives() {
     members[0].report = Some(drained.clone());
     let all = BTreeSet::from([NodeId(1), NodeId(2), NodeId(3)]);
 
-    assert_eq!(eligible(&all, &members), BTreeSet::from([NodeId(2), NodeId(3)]));
+    assert_eq!(
+        eligible_members(&all, &members),
+        BTreeSet::from([NodeId(2), NodeId(3)])
+    );
 
     // The other nodes have died, so only the drained node is live.
     let left = BTreeSet::from([NodeId(1)]);
-    assert_eq!(eligible(&left, &members), left);
+    assert_eq!(eligible_members(&left, &members), left);
     members[0].report = Some(MemberReport {
         drained: false,
         ..drained
     });
-    assert_eq!(eligible(&left, &members), BTreeSet::new(), "it is about to stop");
+    assert_eq!(
+        eligible_members(&left, &members),
+        BTreeSet::new(),
+        "it is about to stop"
+    );
 }

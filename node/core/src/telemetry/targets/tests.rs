@@ -8,7 +8,7 @@ use tracing_subscriber::filter::Targets;
 use super::*;
 
 #[test]
-fn a_filter_of_a_release_selects_the_same_modules() {
+fn old_log_filters_match_moved_modules() {
     for (filter, module, is_shown) in [
         ("info,pushrail_server=debug", "pushrail_core::delivery", true),
         ("info,pushrail_server=debug", "pushrail_scripts::dispatcher", true),
@@ -95,7 +95,7 @@ fn translation_keeps_field_filters() {
 }
 
 #[test]
-fn every_current_path_is_a_module() {
+fn mapped_paths_are_existing_modules() {
     for (_, new) in MOVED {
         assert!(module_exists(new), "{new}");
     }

@@ -5,15 +5,15 @@ use pushrail_fuzzer::Fuzzer;
 use super::*;
 
 /// Reads lines of `NAME=VALUE`. `~` stands for `OTEL_EXPORTER_OTLP_`.
-fn read(lines: &str) -> Result<Option<Settings>, TracesError> {
+fn parse_env(lines: &str) -> Result<Option<ExportSettings>, TracesError> {
     let pairs = lines.lines().filter_map(|line| line.split_once('='));
-    Settings::read(
+    ExportSettings::from_variables(
         pairs.map(|(name, value)| (name.replacen('~', "OTEL_EXPORTER_OTLP_", 1).into(), value.into())),
     )
 }
 
 #[test]
-fn exporting_is_off_unless_an_endpoint_or_the_exporter_is_set() {
+fn export_needs_endpoint_or_exporter() {
     for off in [
         "",
         "OTEL_SERVICE_NAME=shop\n~PROTOCOL=unknown",
@@ -22,12 +22,12 @@ fn exporting_is_off_unless_an_endpoint_or_the_exporter_is_set() {
         "~ENDPOINT=http://collector\nOTEL_SDK_DISABLED=True",
         "~ENDPOINT=http://collector\nOTEL_TRACES_EXPORTER=none",
     ] {
-        assert!(read(off).unwrap().is_none(), "{off}");
+        assert!(parse_env(off).unwrap().is_none(), "{off}");
     }
 }
 
 #[test]
-fn the_endpoint_follows_the_specification() {
+fn endpoint_follows_otlp_spec() {
     for (lines, url) in [
         ("OTEL_TRACES_EXPORTER=otlp", "http://localhost:4318/v1/traces"),
         (
@@ -43,12 +43,12 @@ fn the_endpoint_follows_the_specification() {
             "http://a:4317/",
         ),
     ] {
-        assert_eq!(read(lines).unwrap().unwrap().endpoint.as_str(), url);
+        assert_eq!(parse_env(lines).unwrap().unwrap().endpoint.as_str(), url);
     }
 }
 
 #[test]
-fn an_error_names_the_variable_and_quotes_no_secret() {
+fn error_names_variable_and_hides_secrets() {
     for (line, expected) in [
         ("OTEL_SDK_DISABLED=1", "one of true, false, got `1`"),
         ("OTEL_TRACES_EXPORTER=zipkin", "one of otlp, none, got `zipkin`"),
@@ -71,7 +71,7 @@ fn an_error_names_the_variable_and_quotes_no_secret() {
     ] {
         let lines = format!("~ENDPOINT=http://collector\nOTEL_TRACES_SAMPLER=traceidratio\n{line}");
 
-        let error = read(&lines).err().unwrap().to_string();
+        let error = parse_env(&lines).err().unwrap().to_string();
 
         let name = line
             .split('=')
@@ -84,13 +84,13 @@ fn an_error_names_the_variable_and_quotes_no_secret() {
 }
 
 #[test]
-fn any_variables_are_read_within_limits() {
+fn parses_any_variables_within_limits() {
     let sample = "~ENDPOINT=https://a:1/b?c\n~PROTOCOL=http/protobuf\n~HEADERS=a=b%20c,d=e\n~TIMEOUT=5\n\
                   OTEL_RESOURCE_ATTRIBUTES=a=b\nOTEL_TRACES_SAMPLER=traceidratio\nOTEL_TRACES_SAMPLER_ARG=0.5\n\
                   OTEL_BSP_MAX_QUEUE_SIZE=7";
 
     Fuzzer::new([sample]).memory(256 * 1024, 128).run_text(|text| {
-        if let Ok(Some(settings)) = read(text) {
+        if let Ok(Some(settings)) = parse_env(text) {
             assert!((1..=settings.batching.queue_max).contains(&settings.batching.batch_max));
         }
     });

@@ -14,51 +14,51 @@ use pushrail_raft::state::view::Freshness;
 use tokio::task::{AbortHandle, JoinSet};
 use tracing::{debug, warn};
 
-use crate::operations::Operations;
-use crate::operations::backfill::Search;
+use crate::operations::ApiOperations;
+use crate::operations::backfill::BackfillSearch;
 use crate::operations::error::ApiError;
 
 /// How long one step searches for events to send. A step can scan many events in this time, so a backfill that skips
 /// most events needs few log entries.
-const SEARCH_WITHIN: Duration = Duration::from_millis(50);
+const SEARCH_TIME_LIMIT: Duration = Duration::from_millis(50);
 /// How long to wait for this node to apply a step.
-const APPLIED_WITHIN: Duration = Duration::from_secs(2);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a backfill waits before it tries again after selecting its events has failed.
 const REPLAN_AFTER: Duration = Duration::from_secs(5);
 
 /// The steps that are in flight. Dropping this stops them.
 #[derive(Default)]
-pub(super) struct Backfills {
+pub(super) struct BackfillTasks {
     tasks: JoinSet<()>,
-    of_job: HashMap<JobRef, AbortHandle>,
+    by_job: HashMap<JobRef, AbortHandle>,
 }
 
-impl Backfills {
+impl BackfillTasks {
     /// Returns the jobs that have a step in flight.
-    pub(super) fn busy(&mut self) -> Vec<JobRef> {
+    pub(super) fn running_jobs(&mut self) -> Vec<JobRef> {
         while self.tasks.try_join_next().is_some() {}
-        self.of_job.retain(|_, task| !task.is_finished());
-        self.of_job.keys().copied().collect()
+        self.by_job.retain(|_, task| !task.is_finished());
+        self.by_job.keys().copied().collect()
     }
 
     /// Starts a step that sends up to `events_max` events.
     pub(super) fn start_step(
         &mut self,
-        operations: &Operations,
+        operations: &ApiOperations,
         term: u64,
-        place: JobRef,
+        job_key: JobRef,
         events_max: usize,
     ) {
         let operations = operations.clone();
         let task = self.tasks.spawn(async move {
-            let (replica, job) = (operations.replica(), JobId(place.2));
-            match Box::pin(plan(&operations, place, events_max)).await {
+            let (replica, job) = (operations.replica(), JobId(job_key.2));
+            match Box::pin(plan_step(&operations, job_key, events_max)).await {
                 Ok(Some(step)) => match replica
                     .propose_as_leader(term, Command::AdvanceBackfill(step))
                     .await
                 {
                     Ok(proposed) => {
-                        replica.await_applied(proposed.index, APPLIED_WITHIN).await.ok();
+                        replica.await_applied(proposed.index, APPLY_TIMEOUT).await.ok();
                     }
                     Err(error) => debug!(%job, %error, "job step failed; retrying"),
                 },
@@ -69,13 +69,13 @@ impl Backfills {
                 }
             }
         });
-        self.of_job.insert(place, task);
+        self.by_job.insert(job_key, task);
     }
 }
 
 /// Selects the events for a job's next step. Returns `None` if the job no longer exists.
-async fn plan(
-    operations: &Operations,
+async fn plan_step(
+    operations: &ApiOperations,
     (partition, tenant, number): JobRef,
     events_max: usize,
 ) -> Result<Option<AdvanceBackfill>, ApiError> {
@@ -89,12 +89,12 @@ async fn plan(
     let Some(window) = job.window else {
         return Ok(None);
     };
-    let search = Search {
+    let search = BackfillSearch {
         destination: job.destination,
         range: (window.first.max(job.cursor.seq), window.end),
         events_max,
         bytes_max: limits::UPKEEP_BYTES_MAX,
-        within: SEARCH_WITHIN,
+        time_limit: SEARCH_TIME_LIMIT,
     };
     let found = operations.select_backfill(&owner.id, search).await?;
     Ok(found.revision.map(|routing_revision| AdvanceBackfill {

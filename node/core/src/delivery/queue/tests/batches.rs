@@ -9,77 +9,91 @@ use super::*;
 use crate::delivery::message::ReturnedDelivery;
 
 #[test]
-fn rows_that_gather_are_not_started_before_their_time() {
-    let mut world = World::new(64, 16);
-    let queue = key(0, 1, 1);
-    world.publish(queue, [row(900, 1)]);
-    world.queue.next(world.now);
-    world.queue.filled(queue, &[row(900, 1)], 2, world.now);
+fn partial_batch_waits_until_deadline() {
+    let mut harness = QueueHarness::new(64, 16);
+    let queue = queue_key(0, 1, 1);
+    harness.publish(queue, [row(900, 1)]);
+    harness.queue.next_step(harness.now);
+    harness.queue.add_read_rows(queue, &[row(900, 1)], 2, harness.now);
     assert_eq!(
-        world.queue.next(world.now),
-        Some(Step::Start {
+        harness.queue.next_step(harness.now),
+        Some(QueueStep::Start {
             queue,
             row: row(900, 1)
         })
     );
 
-    let gathered = Gathered {
+    let partial_batch = PartialBatch {
         bytes: 7,
-        ..Gathered::at(row(900, 1), Timestamp(1900))
+        ..PartialBatch::new(row(900, 1), Timestamp(1900))
     };
-    world
+    harness
         .queue
-        .wait_for_batch(queue, gathered.clone(), Timestamp(1900), world.now);
-    world.publish(queue, [row(1000, 2)]);
-    assert_eq!(world.queue.take_gathered(queue, row(900, 1)), Some(gathered));
+        .wait_for_batch(queue, partial_batch.clone(), Timestamp(1900), harness.now);
+    harness.publish(queue, [row(1000, 2)]);
+    assert_eq!(
+        harness.queue.take_partial_batch(queue, row(900, 1)),
+        Some(partial_batch)
+    );
 
-    assert_eq!(world.queue.next(world.now), None);
-    assert_eq!(world.queue.next_due(), Some(Timestamp(1900)));
-    world.now = Timestamp(1900);
-    assert_eq!(world.start(9), [(queue, row(900, 1)), (queue, row(1000, 2))]);
+    assert_eq!(harness.queue.next_step(harness.now), None);
+    assert_eq!(harness.queue.next_due(), Some(Timestamp(1900)));
+    harness.now = Timestamp(1900);
+    assert_eq!(
+        harness.start_up_to(9),
+        [(queue, row(900, 1)), (queue, row(1000, 2))]
+    );
 }
 
 #[test]
-fn what_is_started_together_is_one_exchange_and_is_not_met_again() {
-    let mut world = World::new(64, 1);
-    let queue = key(0, 1, 1);
-    let rows: Vec<Row> = (1..=40).map(|index| row(900, index)).collect();
-    world.publish(queue, rows.clone());
-    while let Some(step) = world.queue.next(world.now) {
+fn batched_rows_start_once_in_one_request() {
+    let mut harness = QueueHarness::new(64, 1);
+    let queue = queue_key(0, 1, 1);
+    let rows: Vec<ScheduleRow> = (1..=40).map(|index| row(900, index)).collect();
+    harness.publish(queue, rows.clone());
+    while let Some(step) = harness.queue.next_step(harness.now) {
         match step {
-            Step::Read { from, limit, .. } => {
-                let found: Vec<Row> = world.rows[&queue].range(from..).take(limit).copied().collect();
-                world.queue.filled(queue, &found, limit, world.now);
+            QueueStep::Read { from, limit, .. } => {
+                let found: Vec<ScheduleRow> =
+                    harness.rows[&queue].range(from..).take(limit).copied().collect();
+                harness.queue.add_read_rows(queue, &found, limit, harness.now);
             }
-            Step::Start { queue, row } => {
+            QueueStep::Start { queue, row } => {
                 assert_eq!(row, rows[0]);
-                world.queue.started(queue, &rows[..30], 1, 3, world.now);
+                harness.queue.mark_started(queue, &rows[..30], 1, 3, harness.now);
             }
         }
     }
-    assert_eq!((world.queue.in_flight(), world.queue.unrecorded()), (3, 30));
+    assert_eq!(
+        (harness.queue.in_flight(), harness.queue.unrecorded_count()),
+        (3, 30)
+    );
 
-    world.queue.ended(queue, 3, ExchangeResult::Works, world.now);
+    harness
+        .queue
+        .finish_request(queue, 3, ExchangeResult::Succeeded, harness.now);
     for row in &rows[..30] {
-        world.record(queue, *row);
+        harness.record_attempt(queue, *row);
     }
 
-    assert_eq!(world.start(1), [(queue, rows[30])]);
+    assert_eq!(harness.start_up_to(1), [(queue, rows[30])]);
 }
 
 #[test]
-fn what_was_refused_with_its_batch_goes_with_fewer_until_it_is_recorded() {
-    let mut world = World::new(64, 16);
-    let queue = key(0, 1, 1);
-    world.publish(queue, [row(900, 1)]);
-    world.start(1);
+fn rejection_shrinks_batch_until_recorded() {
+    let mut harness = QueueHarness::new(64, 16);
+    let queue = queue_key(0, 1, 1);
+    harness.publish(queue, [row(900, 1)]);
+    harness.start_up_to(1);
     let seq = row(900, 1).1;
 
-    world.queue.ended(queue, 1, ExchangeResult::Works, world.now);
-    let refusal = BatchRejection {
+    harness
+        .queue
+        .finish_request(queue, 1, ExchangeResult::Succeeded, harness.now);
+    let rejection = BatchRejection {
         first: seq,
         destination_index: 0,
-        start: world.now,
+        start: harness.now,
         duration: Span::ZERO,
         events: 50,
         failure: Failure {
@@ -94,44 +108,48 @@ fn what_was_refused_with_its_batch_goes_with_fewer_until_it_is_recorded() {
     let returned = ReturnedDelivery {
         seq,
         batch_max: Some(7),
-        refusal: Some(refusal.clone()),
+        rejection: Some(rejection.clone()),
         behind: None,
     };
-    world.queue.returned(queue, returned);
+    harness.queue.requeue(queue, returned);
 
-    assert_eq!(world.queue.batch_max(queue, seq, 500), 7);
-    assert_eq!(world.queue.refusals(queue, seq), [refusal]);
-    assert_eq!(world.start(9), [(queue, row(900, 1))]);
-    world.finish(queue, row(900, 1));
-    assert_eq!(world.queue.batch_max(queue, seq, 500), 500);
+    assert_eq!(harness.queue.batch_max(queue, seq, 500), 7);
+    assert_eq!(harness.queue.rejections(queue, seq), [rejection]);
+    assert_eq!(harness.start_up_to(9), [(queue, row(900, 1))]);
+    harness.end_and_record(queue, row(900, 1));
+    assert_eq!(harness.queue.batch_max(queue, seq, 500), 500);
 }
 
 #[test]
-fn a_returned_follower_starts_if_its_turn_came_while_it_was_in_flight() {
-    let mut world = World::new(64, 16);
-    let queue = key(0, 1, 1);
+fn requeued_follower_starts_if_now_due() {
+    let mut harness = QueueHarness::new(64, 16);
+    let queue = queue_key(0, 1, 1);
     let follower = row(900, 2);
-    world.queue.take_shard(queue.shard);
-    world.queue.followed(queue, &[follower.1], world.now);
-    world.publish(queue, [follower]);
-    assert_eq!(world.start(9), []);
+    harness.queue.add_shard(queue.shard);
+    harness
+        .queue
+        .mark_followers_started(queue, &[follower.1], harness.now);
+    harness.publish(queue, [follower]);
+    assert_eq!(harness.start_up_to(9), []);
 
-    world.queue.returned(queue, ReturnedDelivery::unsent(follower.1));
+    harness
+        .queue
+        .requeue(queue, ReturnedDelivery::new_unsent(follower.1));
 
-    assert_eq!(world.start(9), [(queue, follower)]);
+    assert_eq!(harness.start_up_to(9), [(queue, follower)]);
 }
 
 #[test]
-fn a_follower_gets_smaller_batches_only_after_failing_behind_two_events() {
-    let mut world = World::new(64, 16);
-    let (queue, seq) = (key(0, 1, 1), row(900, 9).1);
+fn follower_batch_shrinks_after_two_failures() {
+    let mut harness = QueueHarness::new(64, 16);
+    let (queue, seq) = (queue_key(0, 1, 1), row(900, 9).1);
     let mut fails_behind = |head| {
         let returned = ReturnedDelivery {
             behind: Some((row(900, head).1, 5)),
-            ..ReturnedDelivery::unsent(seq)
+            ..ReturnedDelivery::new_unsent(seq)
         };
-        world.queue.returned(queue, returned);
-        world.queue.batch_max(queue, seq, 40)
+        harness.queue.requeue(queue, returned);
+        harness.queue.batch_max(queue, seq, 40)
     };
 
     assert_eq!([1, 1, 1, 2].map(&mut fails_behind), [40, 40, 40, 5]);

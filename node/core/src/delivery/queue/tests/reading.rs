@@ -3,85 +3,88 @@
 use super::*;
 
 #[test]
-fn a_lone_publish_starts_at_once_and_leaves_nothing_behind() {
-    let mut world = World::new(8, 4);
-    let queue = key(1, 1, 1);
-    world.publish(queue, [row(1000, 7)]);
+fn single_publish_starts_and_empties_queue() {
+    let mut harness = QueueHarness::new(8, 4);
+    let queue = queue_key(1, 1, 1);
+    harness.publish(queue, [row(1000, 7)]);
 
-    let started = world.start(9);
-    world.finish(queue, row(1000, 7));
+    let started = harness.start_up_to(9);
+    harness.end_and_record(queue, row(1000, 7));
 
     assert_eq!(started, [(queue, row(1000, 7))]);
-    assert_eq!(world.reads, 1);
-    assert_eq!(world.start(9), []);
-    assert_eq!(world.reads, 1, "nothing is left to read");
-    assert_eq!(world.queue.next_due(), None);
-    assert_eq!((world.queue.unrecorded(), world.queue.in_flight()), (0, 0));
-    assert!(world.queue.backlogs.is_empty() && world.queue.states.is_empty());
+    assert_eq!(harness.reads, 1);
+    assert_eq!(harness.start_up_to(9), []);
+    assert_eq!(harness.reads, 1, "nothing is left to read");
+    assert_eq!(harness.queue.next_due(), None);
+    assert_eq!(
+        (harness.queue.unrecorded_count(), harness.queue.in_flight()),
+        (0, 0)
+    );
+    assert!(harness.queue.backlogs.is_empty() && harness.queue.states.is_empty());
 }
 
 #[test]
-fn nothing_starts_before_it_is_due() {
-    let mut world = World::new(8, 4);
-    let queue = key(1, 1, 1);
-    world.publish(queue, [row(1500, 1), row(2000, 2)]);
+fn delivery_waits_for_due_time() {
+    let mut harness = QueueHarness::new(8, 4);
+    let queue = queue_key(1, 1, 1);
+    harness.publish(queue, [row(1500, 1), row(2000, 2)]);
 
-    assert_eq!(world.start(9), []);
-    assert_eq!(world.queue.next_due(), Some(Timestamp(1500)));
+    assert_eq!(harness.start_up_to(9), []);
+    assert_eq!(harness.queue.next_due(), Some(Timestamp(1500)));
 
-    world.now = Timestamp(1500);
-    assert_eq!(world.start(9), [(queue, row(1500, 1))]);
-    assert_eq!(world.queue.next_due(), Some(Timestamp(2000)));
+    harness.now = Timestamp(1500);
+    assert_eq!(harness.start_up_to(9), [(queue, row(1500, 1))]);
+    assert_eq!(harness.queue.next_due(), Some(Timestamp(2000)));
 }
 
 #[test]
-fn a_due_time_below_the_cursor_lowers_it_and_nothing_starts_twice() {
-    let mut world = World::new(64, 16);
-    let queue = key(0, 1, 1);
-    world.publish(queue, [row(1000, 1), row(1000, 2)]);
-    assert_eq!(world.start(9).len(), 2);
+fn earlier_row_rewinds_without_duplicates() {
+    let mut harness = QueueHarness::new(64, 16);
+    let queue = queue_key(0, 1, 1);
+    harness.publish(queue, [row(1000, 1), row(1000, 2)]);
+    assert_eq!(harness.start_up_to(9).len(), 2);
 
     // Add a row with an earlier due time, as happens if the leader's clock is behind this node's.
-    world.publish(queue, [row(998, 3)]);
+    harness.publish(queue, [row(998, 3)]);
 
-    assert_eq!(world.start(9), [(queue, row(998, 3))]);
-    assert_eq!(world.start(9), []);
+    assert_eq!(harness.start_up_to(9), [(queue, row(998, 3))]);
+    assert_eq!(harness.start_up_to(9), []);
 }
 
 #[test]
-fn a_retry_far_ahead_hides_nothing_that_is_due_now() {
-    let mut world = World::new(64, 1);
-    let queue = key(1, 1, 1);
-    world.publish(queue, (1..=4).map(|index| row(900, index)));
+fn future_retry_does_not_hide_due_rows() {
+    let mut harness = QueueHarness::new(64, 1);
+    let queue = queue_key(1, 1, 1);
+    harness.publish(queue, (1..=4).map(|index| row(900, index)));
     for index in 1..=2 {
-        assert_eq!(world.start(9), [(queue, row(900, index))]);
-        world.finish(queue, row(900, index));
+        assert_eq!(harness.start_up_to(9), [(queue, row(900, index))]);
+        harness.end_and_record(queue, row(900, index));
     }
-    assert_eq!(world.start(9), [(queue, row(900, 3))]);
+    assert_eq!(harness.start_up_to(9), [(queue, row(900, 3))]);
 
     // While the third delivery is in flight, add a retry an hour from now and then a new event.
-    world.publish(queue, [row(3_600_000_000, 1)]);
-    world.publish(queue, [row(1001, 9)]);
-    world.now = Timestamp(1001);
-    world.finish(queue, row(900, 3));
-    assert_eq!(world.start(9), [(queue, row(900, 4))]);
-    world.finish(queue, row(900, 4));
+    harness.publish(queue, [row(3_600_000_000, 1)]);
+    harness.publish(queue, [row(1001, 9)]);
+    harness.now = Timestamp(1001);
+    harness.end_and_record(queue, row(900, 3));
+    assert_eq!(harness.start_up_to(9), [(queue, row(900, 4))]);
+    harness.end_and_record(queue, row(900, 4));
 
-    assert_eq!(world.start(9), [(queue, row(1001, 9))]);
+    assert_eq!(harness.start_up_to(9), [(queue, row(1001, 9))]);
 }
 
 #[test]
-fn rows_read_ahead_give_way_to_one_that_comes_before_them() {
-    let mut world = World::new(1, 16);
-    let queue = key(0, 1, 1);
-    world.publish(queue, (0..5).map(|index| row(900, index)));
-    let first = world.start(9);
-    world.publish(queue, [row(800, 9)]);
-    world.finish(queue, first[0].1);
+fn earlier_row_preempts_read_ahead() {
+    let mut harness = QueueHarness::new(1, 16);
+    let queue = queue_key(0, 1, 1);
+    harness.publish(queue, (0..5).map(|index| row(900, index)));
+    let first = harness.start_up_to(9);
+    harness.publish(queue, [row(800, 9)]);
+    harness.end_and_record(queue, first[0].1);
 
     let mut order = Vec::new();
-    while let Some((queue, row)) = world.start(1).first().copied() {
-        world.finish(queue, row);
+    while let Some((queue, row)) = harness.start_up_to(1).first().copied() {
+        harness.end_and_record(queue, row);
         order.push(row);
     }
 
@@ -92,42 +95,43 @@ fn rows_read_ahead_give_way_to_one_that_comes_before_them() {
 }
 
 #[test]
-fn a_retry_that_is_due_before_its_record_is_seen_starts_once_it_is() {
-    let mut world = World::new(64, 16);
-    let queue = key(0, 1, 1);
-    world.publish(queue, [row(1000, 1)]);
-    world.start(9);
-    world.end(queue);
+fn due_retry_waits_for_recorded_attempt() {
+    let mut harness = QueueHarness::new(64, 16);
+    let queue = queue_key(0, 1, 1);
+    harness.publish(queue, [row(1000, 1)]);
+    harness.start_up_to(9);
+    harness.end_request(queue);
 
     // The state has rescheduled the row, and the hint arrives before the recorder's confirmation.
-    world.rows.get_mut(&queue).unwrap().clear();
-    world.publish(queue, [row(1001, 1)]);
-    world.now = Timestamp(1001);
-    assert_eq!(world.start(9), []);
+    harness.rows.get_mut(&queue).unwrap().clear();
+    harness.publish(queue, [row(1001, 1)]);
+    harness.now = Timestamp(1001);
+    assert_eq!(harness.start_up_to(9), []);
 
-    world.queue.recorded(queue, row(1000, 1).1);
-    assert_eq!(world.start(9), [(queue, row(1001, 1))]);
+    harness.queue.mark_recorded(queue, row(1000, 1).1);
+    assert_eq!(harness.start_up_to(9), [(queue, row(1001, 1))]);
 }
 
 #[test]
-fn a_million_done_are_never_passed_over_again() {
+fn finished_rows_are_never_rescanned() {
     // Finished rows come before the cursor, and each read starts at the cursor.
-    let mut world = World::new(64, 16);
-    let queue = key(0, 1, 1);
+    let mut harness = QueueHarness::new(64, 16);
+    let queue = queue_key(0, 1, 1);
     let mut lowest = Timestamp(0);
     for index in 0..500 {
-        world.now = Timestamp(1000 + index);
-        world.publish(queue, [row(1000 + index, index)]);
-        while let Some(step) = world.queue.next(world.now) {
+        harness.now = Timestamp(1000 + index);
+        harness.publish(queue, [row(1000 + index, index)]);
+        while let Some(step) = harness.queue.next_step(harness.now) {
             match step {
-                Step::Read { from, limit, .. } => {
+                QueueStep::Read { from, limit, .. } => {
                     assert!(from.0 >= lowest, "read from {from:?}, and {lowest:?} is done");
-                    let rows: Vec<Row> = world.rows[&queue].range(from..).take(limit).copied().collect();
-                    world.queue.filled(queue, &rows, limit, world.now);
+                    let rows: Vec<ScheduleRow> =
+                        harness.rows[&queue].range(from..).take(limit).copied().collect();
+                    harness.queue.add_read_rows(queue, &rows, limit, harness.now);
                 }
-                Step::Start { queue, row } => {
-                    world.queue.started(queue, &[row], 16, 1, world.now);
-                    world.finish(queue, row);
+                QueueStep::Start { queue, row } => {
+                    harness.queue.mark_started(queue, &[row], 16, 1, harness.now);
+                    harness.end_and_record(queue, row);
                     lowest = row.0;
                 }
             }
@@ -136,23 +140,23 @@ fn a_million_done_are_never_passed_over_again() {
 }
 
 #[test]
-fn a_long_line_is_read_in_growing_steps() {
-    let mut world = World::new(20_000, 20_000);
-    let queue = key(0, 1, 1);
-    world.publish(queue, (0..5_000).map(|index| row(900, index)));
+fn long_backlog_grows_read_size() {
+    let mut harness = QueueHarness::new(20_000, 20_000);
+    let queue = queue_key(0, 1, 1);
+    harness.publish(queue, (0..5_000).map(|index| row(900, index)));
 
-    let started = world.start(5_000);
+    let started = harness.start_up_to(5_000);
 
     assert_eq!(started.len(), 5_000);
-    assert!(world.reads < 100, "{}", world.reads);
+    assert!(harness.reads < 100, "{}", harness.reads);
 }
 
 #[test]
-fn a_row_that_its_hint_names_starts_without_a_read() {
-    let (mut world, queue) = (World::new(8, 8), key(0, 1, 1));
+fn hinted_row_starts_without_read() {
+    let (mut harness, queue) = (QueueHarness::new(8, 8), queue_key(0, 1, 1));
 
-    world.publish_only(queue, row(900, 1));
+    harness.publish_with_exact_hint(queue, row(900, 1));
 
-    assert_eq!(world.start(usize::MAX), [(queue, row(900, 1))]);
-    assert_eq!(world.reads, 0);
+    assert_eq!(harness.start_up_to(usize::MAX), [(queue, row(900, 1))]);
+    assert_eq!(harness.reads, 0);
 }

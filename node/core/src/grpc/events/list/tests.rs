@@ -4,7 +4,7 @@ use pushrail_machine::query;
 use pushrail_model::limits::PAYLOAD_BYTES_HARD_MAX;
 
 use super::*;
-use crate::grpc::test_state::State;
+use crate::grpc::test_state::TestState;
 
 fn request() -> ListEventsRequest {
     ListEventsRequest {
@@ -15,12 +15,13 @@ fn request() -> ListEventsRequest {
     }
 }
 
-fn pages(state: &State, request: &ListEventsRequest) -> Vec<Vec<v1::Event>> {
+fn read_all_pages(state: &TestState, request: &ListEventsRequest) -> Vec<Vec<v1::Event>> {
     let tenant = state.tenant();
-    let selection = selection(&tenant.id, request, 1000).unwrap();
+    let selection = parse_events_query(&tenant.id, request, 1000).unwrap();
     let (mut pages, mut after) = (Vec::new(), None);
     loop {
-        let Found { page, .. } = page(&state.store, &tenant, &selection, after.as_deref()).unwrap();
+        let EventsQueryResult { page, .. } =
+            read_events_page(&state.store, &tenant, &selection, after.as_deref()).unwrap();
         pages.push(page.rows.into_iter().map(Result::unwrap).collect());
         after = page.next;
         if after.is_none() {
@@ -30,8 +31,8 @@ fn pages(state: &State, request: &ListEventsRequest) -> Vec<Vec<v1::Event>> {
 }
 
 #[test]
-fn payloads_are_shown_to_who_asks_in_pages_that_fit_into_an_answer() {
-    let mut state = State::new();
+fn requested_payloads_fit_response_limit() {
+    let mut state = TestState::new();
     let whole = Bytes::from(vec![b'x'; PAYLOAD_BYTES_HARD_MAX]);
     let ids: Vec<String> = (0..5)
         .map(|_| state.publish_payload("order.paid", whole.clone()).to_string())
@@ -42,8 +43,8 @@ fn payloads_are_shown_to_who_asks_in_pages_that_fit_into_an_answer() {
         ..request()
     };
 
-    let shown = pages(&state, &with_payloads);
-    let bare = pages(&state, &request());
+    let shown = read_all_pages(&state, &with_payloads);
+    let bare = read_all_pages(&state, &request());
 
     let sizes: Vec<usize> = shown.iter().map(Vec::len).collect();
     assert_eq!(sizes, [1, 1, 1, 1, 1], "two and their framing are beyond 2 MiB");
@@ -56,8 +57,8 @@ fn payloads_are_shown_to_who_asks_in_pages_that_fit_into_an_answer() {
 }
 
 #[test]
-fn a_token_goes_on_whether_its_caller_waits_or_not_but_under_no_other_filter() {
-    let token = page_request(&request()).unwrap().next(Some(b"here"));
+fn page_token_binds_filter_but_not_wait() {
+    let token = parse_page_request(&request()).unwrap().next_token(Some(b"here"));
     let follows = ListEventsRequest {
         page_token: token,
         page_size: 7,
@@ -71,25 +72,25 @@ fn a_token_goes_on_whether_its_caller_waits_or_not_but_under_no_other_filter() {
     others[2].order = v1::Order::NewestFirst.into();
 
     assert_eq!(
-        page_request(&follows).unwrap().after.as_deref(),
+        parse_page_request(&follows).unwrap().after.as_deref(),
         Some(&b"here"[..])
     );
     for other in others {
-        assert_eq!(page_request(&other), Err(ApiError::PageToken));
+        assert_eq!(parse_page_request(&other), Err(ApiError::PageToken));
     }
 }
 
 #[test]
-fn only_a_list_without_an_end_can_be_waited_for_and_never_for_long() {
+fn wait_is_capped_and_needs_open_range() {
     let second = convert::length(Duration::from_secs(1));
     let waiting = ListEventsRequest {
         wait: second,
         ..request()
     };
-    let mut wrong = vec![waiting.clone(); 3];
-    wrong[0].order = 0;
-    wrong[1].until = Some(prost_types::Timestamp::default());
-    wrong[2].wait = Some(prost_types::Duration {
+    let mut invalid = vec![waiting.clone(); 3];
+    invalid[0].order = 0;
+    invalid[1].until = Some(prost_types::Timestamp::default());
+    invalid[2].wait = Some(prost_types::Duration {
         seconds: -1,
         nanos: 0,
     });
@@ -98,20 +99,20 @@ fn only_a_list_without_an_end_can_be_waited_for_and_never_for_long() {
         ..request()
     };
 
-    assert_eq!(wait(&request()), Ok(Duration::ZERO));
-    assert_eq!(wait(&waiting), Ok(Duration::from_secs(1)));
-    assert_eq!(wait(&long), Ok(Duration::from_secs(30)));
-    for (wrong, field) in wrong.iter().zip(["order", "until", "wait"]) {
-        let refused = wait(wrong).unwrap_err();
+    assert_eq!(parse_wait(&request()), Ok(Duration::ZERO));
+    assert_eq!(parse_wait(&waiting), Ok(Duration::from_secs(1)));
+    assert_eq!(parse_wait(&long), Ok(Duration::from_secs(30)));
+    for (invalid, field) in invalid.iter().zip(["order", "until", "wait"]) {
+        let rejected = parse_wait(invalid).unwrap_err();
         assert!(
-            matches!(&refused, ApiError::Invalid(errors) if errors[0].field == field),
-            "{refused:?}"
+            matches!(&rejected, ApiError::Invalid(errors) if errors[0].field == field),
+            "{rejected:?}"
         );
     }
 }
 
 #[test]
-fn a_position_is_an_event_of_the_same_tenant_and_a_type_a_pattern() {
+fn validates_after_id_and_type_patterns() {
     let acme: TenantId = "acme".parse().unwrap();
     let id = |partition| EventId {
         partition,
@@ -123,24 +124,24 @@ fn a_position_is_an_event_of_the_same_tenant_and_a_type_a_pattern() {
     let own = id(Partition::for_tenant(&acme));
     let foreign = id(Partition::for_tenant(&"globex".parse().unwrap()));
 
-    assert_eq!(after(&acme, ""), Ok(None));
-    assert_eq!(after(&acme, &own.to_string()), Ok(Some(own.seq)));
-    assert!(after(&acme, &foreign.to_string()).is_err());
-    assert!(after(&acme, "evt_1").is_err());
-    assert!(patterns(&["order.**".to_owned()]).is_ok());
-    assert!(patterns(&["or*er".to_owned()]).is_err());
-    assert!(patterns(&vec!["order.*".to_owned(); 33]).is_err());
+    assert_eq!(parse_after(&acme, ""), Ok(None));
+    assert_eq!(parse_after(&acme, &own.to_string()), Ok(Some(own.seq)));
+    assert!(parse_after(&acme, &foreign.to_string()).is_err());
+    assert!(parse_after(&acme, "evt_1").is_err());
+    assert!(parse_patterns(&["order.**".to_owned()]).is_ok());
+    assert!(parse_patterns(&["or*er".to_owned()]).is_err());
+    assert!(parse_patterns(&vec!["order.*".to_owned(); 33]).is_err());
 }
 
 #[test]
-fn a_page_says_how_far_the_search_has_come_until_it_has_seen_all() {
-    let mut state = State::new();
+fn page_reports_search_progress() {
+    let mut state = TestState::new();
     let first = state.publish("order.paid");
     state.publish("order.paid");
     let tenant = state.tenant();
     let page = |rows| {
-        let selection = selection(&tenant.id, &request(), rows).unwrap();
-        page(&state.store, &tenant, &selection, None).unwrap()
+        let selection = parse_events_query(&tenant.id, &request(), rows).unwrap();
+        read_events_page(&state.store, &tenant, &selection, None).unwrap()
     };
 
     let accepted = query::event::event(&state.store, tenant.number, first);
@@ -150,11 +151,11 @@ fn a_page_says_how_far_the_search_has_come_until_it_has_seen_all() {
 }
 
 #[test]
-fn what_no_event_can_have_is_refused_with_its_field() {
+fn impossible_filter_error_names_field() {
     let field = |change: fn(&mut ListEventsRequest)| {
         let mut request = request();
         change(&mut request);
-        match selection(&"acme".parse().unwrap(), &request, 1) {
+        match parse_events_query(&"acme".parse().unwrap(), &request, 1) {
             Err(ApiError::Invalid(errors)) => errors[0].field.clone(),
             Err(other) => panic!("{other:?}"),
             Ok(_) => String::new(),

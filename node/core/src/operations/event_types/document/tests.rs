@@ -48,17 +48,17 @@ components:
       examples: [{ $ref: kept }]
 "#;
 
-fn entries(document: &str) -> Result<Entries, String> {
-    read(document.as_bytes().to_vec())
+fn parse_document(document: &str) -> Result<ImportedTypes, String> {
+    read_event_types(document.as_bytes().to_vec())
 }
 
-fn definition_of(entries: &Entries, name: &str) -> Definition {
+fn get_definition(entries: &ImportedTypes, name: &str) -> EventTypeDefinition {
     entries.valid[&name.parse::<EventType>().unwrap()].clone()
 }
 
 #[test]
-fn a_webhook_becomes_a_type_whose_schema_stands_alone() {
-    let found = entries(OPENAPI).unwrap();
+fn imports_webhook_with_standalone_schema() {
+    let found = parse_document(OPENAPI).unwrap();
 
     let file =
         json!({ "properties": { "copy": { "$ref": "#/$defs/File" } }, "examples": [{ "$ref": "kept" }] });
@@ -66,41 +66,41 @@ fn a_webhook_becomes_a_type_whose_schema_stands_alone() {
         "properties": { "parent": { "$ref": "#" }, "default": { "$ref": "#/$defs/File" } },
         "$defs": { "File": file },
     });
-    let expected = Definition {
+    let expected = EventTypeDefinition {
         description: "Folder created\n\nSent for each new folder.".to_owned(),
         schema: schema.to_string(),
         example: r#"{"country":"NO","day":"2026-03-01"}"#.to_owned(),
         deprecated: true,
     };
-    assert_eq!(definition_of(&found, "folder.created"), expected);
+    assert_eq!(get_definition(&found, "folder.created"), expected);
     assert_eq!(
-        definition_of(&found, "file.deleted").example,
+        get_definition(&found, "file.deleted").example,
         r#"{"$ref":"kept"}"#
     );
-    assert_eq!(definition_of(&found, "file.deleted").description, "");
+    assert_eq!(get_definition(&found, "file.deleted").description, "");
     assert_eq!(found.skipped.len(), 1);
     assert!(found.skipped[0].1.contains("in another file"), "{found:?}");
 }
 
 #[test]
-fn yaml_numbers_may_be_large_or_infinite() {
+fn accepts_large_and_infinite_yaml_numbers() {
     let numbers = "[-9223372036854776000, 18446744073709551616, -.inf, .nan, 12e456]";
 
-    let found = entries(&format!("- name: a\n  example: {numbers}")).unwrap();
+    let found = parse_document(&format!("- name: a\n  example: {numbers}")).unwrap();
 
     let expected = json!([-(2.0_f64.powi(63)), 2.0_f64.powi(64), "-.inf", ".nan", ".inf"]);
-    assert_eq!(definition_of(&found, "a").example, expected.to_string());
+    assert_eq!(get_definition(&found, "a").example, expected.to_string());
 }
 
 /// Imports a webhook with this media type, in a document with these shared schemas.
-fn imported(media: &Value, shared: &Value) -> Definition {
+fn import_webhook(media: &Value, shared: &Value) -> EventTypeDefinition {
     let body = json!({ "content": { "application/json": media } });
     let document = json!({ "webhooks": { "a": { "post": { "requestBody": body } } }, "shared": shared });
-    definition_of(&entries(&document.to_string()).unwrap(), "a")
+    get_definition(&parse_document(&document.to_string()).unwrap(), "a")
 }
 
 #[test]
-fn an_example_is_found_after_an_external_one_and_inside_a_wrapper() {
+fn finds_example_past_external_or_wrapper() {
     let shared = json!({ "A": { "example": 1 }, "Loop": { "allOf": [{ "$ref": "#/shared/Loop" }] } });
     for (media, expected) in [
         (
@@ -117,12 +117,12 @@ fn an_example_is_found_after_an_external_one_and_inside_a_wrapper() {
         ),
         (json!({ "schema": { "$ref": "#/shared/Loop" } }), ""),
     ] {
-        assert_eq!(imported(&media, &shared).example, expected, "{media}");
+        assert_eq!(import_webhook(&media, &shared).example, expected, "{media}");
     }
 }
 
 #[test]
-fn a_reference_is_resolved_in_the_schema_that_has_an_id() {
+fn resolves_ref_relative_to_schema_id() {
     let shared = json!({
         "A": {
             "$id": "urn:a",
@@ -132,7 +132,7 @@ fn a_reference_is_resolved_in_the_schema_that_has_an_id() {
         "B": { "$id": "urn:b", "$defs": { "X": { "const": 3 } }, "items": { "$ref": "#/$defs/X" } },
     });
 
-    let found = imported(&json!({ "schema": { "$ref": "#/shared/A" } }), &shared);
+    let found = import_webhook(&json!({ "schema": { "$ref": "#/shared/A" } }), &shared);
 
     let parts = ["X", "y", "B", "B"].map(|name| json!({ "$ref": format!("#/$defs/{name}") }));
     let definitions = json!({
@@ -148,14 +148,14 @@ fn a_reference_is_resolved_in_the_schema_that_has_an_id() {
 }
 
 #[test]
-fn the_target_of_a_dynamic_reference_is_copied() {
+fn copies_dynamic_ref_target() {
     let item = |kind: &str| json!({ "item": { "$dynamicAnchor": "item", "type": kind } });
     let shared = json!({
         "List": { "$id": "list", "$defs": item("null"), "items": { "$dynamicRef": "#item" } },
         "Names": { "$id": "names", "$defs": item("string"), "$ref": "list" },
     });
     for (reference, expected) in [("list", "null"), ("names", "string")] {
-        let found = imported(&json!({ "schema": { "$ref": reference } }), &shared);
+        let found = import_webhook(&json!({ "schema": { "$ref": reference } }), &shared);
 
         assert!(
             found.schema.contains(r##""$dynamicRef":"#/$defs/item""##),
@@ -171,7 +171,7 @@ fn the_target_of_a_dynamic_reference_is_copied() {
 }
 
 #[test]
-fn text_next_to_a_reference_overrides_that_of_its_target() {
+fn ref_sibling_description_overrides_target() {
     let document = json!({
         "webhooks": {
             "a": { "$ref": "#/item", "summary": "Own" },
@@ -181,14 +181,14 @@ fn text_next_to_a_reference_overrides_that_of_its_target() {
         "body": { "description": "Shared" },
     });
 
-    let found = entries(&document.to_string()).unwrap();
+    let found = parse_document(&document.to_string()).unwrap();
 
-    assert_eq!(definition_of(&found, "a").description, "Own\n\nKept");
-    assert_eq!(definition_of(&found, "b").description, "Own");
+    assert_eq!(get_definition(&found, "a").description, "Own\n\nKept");
+    assert_eq!(get_definition(&found, "b").description, "Own");
 }
 
 #[test]
-fn a_plain_list_skips_invalid_entries_and_ignores_unregistered_ones() {
+fn list_skips_invalid_and_unregistered_types() {
     let list = json!({ "event_types": [
         "order.sent",
         { "event_type": "order.paid", "example": [1], "version": 3 },
@@ -199,41 +199,41 @@ fn a_plain_list_skips_invalid_entries_and_ignores_unregistered_ones() {
         7,
     ] });
 
-    let found = entries(&list.to_string()).unwrap();
+    let found = parse_document(&list.to_string()).unwrap();
 
     assert_eq!(found.valid.len(), 2);
-    assert_eq!(definition_of(&found, "order.paid").example, "[1]");
+    assert_eq!(get_definition(&found, "order.paid").example, "[1]");
     let skipped: Vec<&str> = found.skipped.iter().map(|(name, _)| name.as_str()).collect();
     assert_eq!(skipped, ["brief", "typo", "a b", "entry-7"]);
 }
 
 #[test]
-fn unregistered_entries_do_not_count_towards_the_limit() {
+fn limit_ignores_unregistered_entries() {
     let entry = |index: usize| json!({ "event_type": format!("t{index}"), "registered": index > 0 });
     let list = |last: usize| (0..=last).map(entry).collect::<Value>().to_string();
 
-    let full = entries(&list(EVENT_TYPES_MAX)).unwrap();
-    let error = entries(&list(EVENT_TYPES_MAX + 1)).unwrap_err();
+    let full = parse_document(&list(EVENT_TYPES_MAX)).unwrap();
+    let error = parse_document(&list(EVENT_TYPES_MAX + 1)).unwrap_err();
 
     assert_eq!(full.valid.len(), EVENT_TYPES_MAX);
     assert!(error.contains("has 2001 event types"), "{error}");
 }
 
 #[test]
-fn a_description_that_many_webhooks_share_counts_as_work() {
+fn shared_description_counts_toward_work_limit() {
     let webhooks: Map<String, Value> = (0..300)
         .map(|index| (format!("t{index}"), json!({ "$ref": "#/shared" })))
         .collect();
     let shared = json!({ "post": { "description": "x".repeat(1 << 20) } });
 
-    let found = entries(&json!({ "webhooks": webhooks, "shared": shared }).to_string()).unwrap();
+    let found = parse_document(&json!({ "webhooks": webhooks, "shared": shared }).to_string()).unwrap();
 
-    let (_, why) = found.skipped.last().unwrap();
-    assert!(why.contains("references expand to more than"), "{why}");
+    let (_, reason) = found.skipped.last().unwrap();
+    assert!(reason.contains("references expand to more than"), "{reason}");
 }
 
 #[test]
-fn an_unusable_document_is_rejected_with_the_reason() {
+fn rejects_invalid_document_with_reason() {
     let deep: String = (0..100)
         .map(|level| format!("{}a:\n", " ".repeat(level)))
         .collect();
@@ -259,19 +259,19 @@ fn an_unusable_document_is_rejected_with_the_reason() {
         (deep.as_str(), "64 levels"),
         (repeated.as_str(), "aliases expanded"),
     ] {
-        let error = entries(document).unwrap_err();
+        let error = parse_document(document).unwrap_err();
 
         assert!(error.contains(reason), "{reason}: {error}");
     }
 }
 
 #[test]
-fn fuzz_any_document_is_read_within_limits() {
+fn fuzz_parses_any_document_within_limits() {
     let list = r#"{"event_types":[{"event_type":"a.b","schema":{"type":"object"},"example":{"id":1}}]}"#;
     let aliases = "event_types:\n- &a { name: a, example: &b [1, 2] }\n- { <<: *a, name: b, example: *b }";
 
     Fuzzer::new([OPENAPI, list, aliases])
         .cases(300)
         .memory(8 * 1024 * 1024, 1024)
-        .run_text(|text| drop(entries(text)));
+        .run_text(|text| drop(parse_document(text)));
 }

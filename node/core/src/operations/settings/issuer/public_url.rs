@@ -4,12 +4,12 @@
 use pushrail_model::issuer::URL_BYTES_MAX;
 use url::{Host, Url};
 
-use crate::operations::settings::validator::too_long;
+use crate::operations::settings::validator::too_long_message;
 
 /// Returns the URL as it is stored, without a default port or a trailing slash. An error never repeats a password.
 pub(super) fn parse(text: &str) -> Result<String, String> {
     if text.len() > URL_BYTES_MAX {
-        return Err(too_long(text, URL_BYTES_MAX));
+        return Err(too_long_message(text, URL_BYTES_MAX));
     }
     let url = Url::parse(text)
         .map_err(|error| format!("must be a URL such as https://events.example.com: {error}"))?;
@@ -40,7 +40,7 @@ pub(super) fn parse(text: &str) -> Result<String, String> {
     }
     // An international host name can become longer when it is converted to ASCII.
     match url.as_str().trim_end_matches('/') {
-        stored if stored.len() > URL_BYTES_MAX => Err(too_long(stored, URL_BYTES_MAX)),
+        stored if stored.len() > URL_BYTES_MAX => Err(too_long_message(stored, URL_BYTES_MAX)),
         stored => Ok(stored.to_owned()),
     }
 }
@@ -52,15 +52,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_url_is_normalized_or_rejected_with_the_reason() {
-        for (given, stored) in [
+    fn normalizes_or_rejects_issuer_url() {
+        for (input, stored) in [
             ("HTTPS://Events.Example.com:443/", "https://events.example.com"),
             ("https://example.com:8443/a/B/", "https://example.com:8443/a/B"),
             ("http://[::1]:7480", "http://[::1]:7480"),
         ] {
-            assert_eq!(parse(given).as_deref(), Ok(stored));
+            assert_eq!(parse(input).as_deref(), Ok(stored));
         }
-        for (given, reason) in [
+        for (input, reason) in [
             ("", "must be a URL"),
             ("http://example.com", "https"),
             ("http://localhost.example.com", "https"),
@@ -69,13 +69,16 @@ mod tests {
             ("https://example.com/.well-known/jwks.json", "well-known"),
             ("https://example.com/$(id)", "got `$`"),
         ] {
-            let why = parse(given).unwrap_err();
-            assert!(why.contains(reason) && !why.contains("hunter2"), "{given}: {why}");
+            let message = parse(input).unwrap_err();
+            assert!(
+                message.contains(reason) && !message.contains("hunter2"),
+                "{input}: {message}"
+            );
         }
     }
 
     #[test]
-    fn any_issuer_url_is_parsed_within_limits() {
+    fn parses_any_issuer_url_within_limits() {
         Fuzzer::new(["https://events.example.com/oidc/", "http://[::1]:7480"]).run_text(|text| {
             if let Ok(stored) = parse(text) {
                 assert!(stored.len() <= URL_BYTES_MAX && !stored.ends_with('/'));

@@ -8,13 +8,13 @@ use pushrail_model::portal::{LOGO_BYTES_MAX, Logo};
 use sha2::{Digest as _, Sha256};
 
 /// The SVG elements that only draw. Links, animations and embedded documents are absent, because they can run scripts.
-const ELEMENTS: &str = "svg g defs symbol use switch title desc metadata style path rect circle ellipse line polyline \
+const ALLOWED_ELEMENTS: &str = "svg g defs symbol use switch title desc metadata style path rect circle ellipse line polyline \
     polygon text tspan textPath image linearGradient radialGradient stop pattern clipPath mask marker filter feBlend \
     feColorMatrix feComponentTransfer feComposite feConvolveMatrix feDiffuseLighting feDisplacementMap feDistantLight \
     feDropShadow feFlood feFuncA feFuncB feFuncG feFuncR feGaussianBlur feImage feMerge feMergeNode feMorphology \
     feOffset fePointLight feSpecularLighting feSpotLight feTile feTurbulence";
 /// The attributes that may have any value. An entry that ends with a hyphen allows every name that starts with it.
-const ATTRIBUTES: &str = "id class style type media lang role focusable version baseProfile viewBox width height x y \
+const ALLOWED_ATTRIBUTES: &str = "id class style type media lang role focusable version baseProfile viewBox width height x y \
     x1 y1 x2 y2 cx cy r rx ry fx fy fr dx dy z d points pathLength transform preserveAspectRatio offset rotate fill \
     stroke color opacity display visibility overflow clip mask filter direction isolation enable-background \
     paint-order vector-effect mix-blend-mode shape-rendering image-rendering pointer-events letter-spacing \
@@ -27,7 +27,7 @@ const ATTRIBUTES: &str = "id class style type media lang role focusable version 
     specularExponent azimuth elevation systemLanguage zoomAndPan xml:space xml:lang xlink:title aria- data- fill- \
     stroke- stop- font- text- clip- mask- marker- flood- color- transform-";
 /// The prefixes and namespaces in which editors store their notes. Browsers ignore everything in them.
-const NOTES: [(&str, &str); 7] = [
+const EDITOR_NAMESPACES: [(&str, &str); 7] = [
     ("inkscape", "http://www.inkscape.org/namespaces/inkscape"),
     ("sodipodi", "http://sodipodi.sourceforge.net/DTD/sodipodi-0.dtd"),
     ("sketch", "http://www.bohemiancoding.com/sketch/ns"),
@@ -37,11 +37,11 @@ const NOTES: [(&str, &str); 7] = [
     ("cc", "http://creativecommons.org/ns#"),
 ];
 /// The ways in which a reference may start. It names a part of the same image, or contains a bitmap.
-const REFERENCES: [&str; 4] = ["#", "data:image/png;", "data:image/jpeg;", "data:image/webp;"];
+const REFERENCE_PREFIXES: [&str; 4] = ["#", "data:image/png;", "data:image/jpeg;", "data:image/webp;"];
 const SVG_NAMESPACE: &str = "http://www.w3.org/2000/svg";
 
 /// Returns an image's metadata, or the reason why the image cannot be used as a logo.
-pub(super) fn describe(image: &[u8]) -> Result<Logo, String> {
+pub(super) fn inspect_image(image: &[u8]) -> Result<Logo, String> {
     let size = u32::try_from(image.len()).ok();
     let size = size.filter(|_| image.len() <= LOGO_BYTES_MAX);
     let size = size.ok_or_else(|| format!("must be at most {LOGO_BYTES_MAX} bytes, got {}", image.len()))?;
@@ -101,7 +101,10 @@ fn skip_markup(markup: &str) -> Result<&str, &str> {
     }
     let end = markup.find([' ', '\t', '\r', '\n', '/', '>']).ok_or(markup)?;
     let (element, mut rest) = markup.split_at(end);
-    if element != "?xml" && !is_note(element) && !ELEMENTS.split(' ').any(|known| known == element) {
+    if element != "?xml"
+        && !is_editor_metadata(element)
+        && !ALLOWED_ELEMENTS.split(' ').any(|known| known == element)
+    {
         return Err(element);
     }
     loop {
@@ -122,7 +125,7 @@ fn skip_markup(markup: &str) -> Result<&str, &str> {
         let is_name = name
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || b":-_.".contains(&byte));
-        if !is_name || value.contains('<') || !allows(element, name, value) {
+        if !is_name || value.contains('<') || !is_attribute_allowed(element, name, value) {
             return Err(name);
         }
         rest = after;
@@ -130,31 +133,31 @@ fn skip_markup(markup: &str) -> Result<&str, &str> {
 }
 
 /// Returns whether an element may have this attribute.
-fn allows(element: &str, name: &str, value: &str) -> bool {
+fn is_attribute_allowed(element: &str, name: &str, value: &str) -> bool {
     if let Some(declared) = name.strip_prefix("xmlns:") {
-        return NOTES
+        return EDITOR_NAMESPACES
             .iter()
             .all(|(prefix, namespace)| *prefix != declared || *namespace == value);
     }
     match name {
         "xmlns" => value == SVG_NAMESPACE,
-        "href" | "xlink:href" => REFERENCES.iter().any(|start| value.starts_with(*start)),
+        "href" | "xlink:href" => REFERENCE_PREFIXES.iter().any(|start| value.starts_with(*start)),
         // In other encodings, a browser could read different markup than this check does.
         "encoding" => ["utf-8", "us-ascii", "iso-8859-1"]
             .iter()
             .any(|known| value.eq_ignore_ascii_case(known)),
         "standalone" => true,
-        _ if is_note(element) || is_note(name) => !name.starts_with("on"),
-        _ => ATTRIBUTES
+        _ if is_editor_metadata(element) || is_editor_metadata(name) => !name.starts_with("on"),
+        _ => ALLOWED_ATTRIBUTES
             .split(' ')
             .any(|known| known == name || (known.ends_with('-') && name.starts_with(known))),
     }
 }
 
 /// Returns whether an element or attribute belongs to an editor's notes.
-fn is_note(name: &str) -> bool {
+fn is_editor_metadata(name: &str) -> bool {
     name.split_once(':')
-        .is_some_and(|(used, _)| NOTES.iter().any(|(prefix, _)| *prefix == used))
+        .is_some_and(|(used, _)| EDITOR_NAMESPACES.iter().any(|(prefix, _)| *prefix == used))
 }
 
 #[cfg(test)]
@@ -163,14 +166,17 @@ mod tests {
 
     use super::*;
 
-    fn svg(inside: &str) -> String {
+    fn wrap_in_svg(inside: &str) -> String {
         format!(r#"<?xml version="1.0"?><svg xmlns="http://www.w3.org/2000/svg">{inside}</svg>"#)
     }
 
     #[test]
-    fn a_logo_with_script_is_rejected() {
-        let plain = svg(r#"<text font-size="9">Sign on</text><g opacity="1"/>"#);
-        assert_eq!(describe(plain.as_bytes()).unwrap().content_type, "image/svg+xml");
+    fn rejects_svg_logo_with_script() {
+        let plain = wrap_in_svg(r#"<text font-size="9">Sign on</text><g opacity="1"/>"#);
+        assert_eq!(
+            inspect_image(plain.as_bytes()).unwrap().content_type,
+            "image/svg+xml"
+        );
 
         for inside in [
             "<SCRIPT>1</SCRIPT>",
@@ -189,12 +195,12 @@ mod tests {
             "<?xml-stylesheet href='#a'?>",
             "<!DOCTYPE svg [<!ENTITY a 'b'>]>",
         ] {
-            assert!(describe(svg(inside).as_bytes()).is_err(), "{inside}");
+            assert!(inspect_image(wrap_in_svg(inside).as_bytes()).is_err(), "{inside}");
         }
     }
 
     #[test]
-    fn a_logo_from_an_editor_is_accepted() {
+    fn accepts_svg_with_editor_metadata() {
         let logo = r##"<?xml version="1.0" encoding="UTF-8" standalone="no"?><!-- <script> -->
             <!DOCTYPE svg PUBLIC "-//W3C//DTD SVG 1.1//EN" "svg11.dtd">
             <svg xmlns="http://www.w3.org/2000/svg" xmlns:xlink="http://www.w3.org/1999/xlink"
@@ -206,9 +212,9 @@ mod tests {
     }
 
     #[test]
-    fn fuzz_any_logo_is_described_within_limits() {
-        Fuzzer::new([svg("<g a='1'/>")]).cases(300).run(|image| {
-            if let Ok(logo) = describe(image) {
+    fn fuzz_inspects_any_logo_within_limits() {
+        Fuzzer::new([wrap_in_svg("<g a='1'/>")]).cases(300).run(|image| {
+            if let Ok(logo) = inspect_image(image) {
                 assert!(logo.content_type.starts_with("image/") && image.len() <= LOGO_BYTES_MAX);
             }
         });

@@ -2,7 +2,7 @@
 //! offer. A stored filter or transform may be sent back unchanged, so that its route or destination can still be
 //! edited.
 //!
-//! Invariant: `check` lists every method whose request can set a destination type, a filter or a transform.
+//! Invariant: `check_request` lists every method whose request can set a destination type, a filter or a transform.
 
 use prost::Message;
 use pushrail_api::v1;
@@ -14,41 +14,43 @@ use pushrail_model::tenant::Tenant;
 use crate::operations::error::ApiError;
 
 /// Checks an encoded request to the gRPC method at `path`. `tenant` is the session's tenant.
-pub(crate) fn check(
+pub(crate) fn check_request(
     view: &dyn StoreReader,
     tenant: &str,
     path: &str,
     request: &[u8],
 ) -> Result<(), ApiError> {
-    let offer = || Offer::read(view, tenant);
+    let restrictions = || PortalRestrictions::read(view, tenant);
     match path.trim_start_matches("/pushrail.v1.") {
         "Destinations/Create" => {
-            let (offer, request) = (offer()?, decode::<v1::CreateDestinationRequest>(request)?);
-            offer.kind(&request.kind)?;
-            offer.transform("", Some(&request.transform))?;
+            let (restrictions, request) = (restrictions()?, decode::<v1::CreateDestinationRequest>(request)?);
+            restrictions.check_kind(&request.kind)?;
+            restrictions.check_transform("", Some(&request.transform))?;
             let filter = request.subscription.as_ref().map(|route| &route.filter);
-            offer.filter("subscription.filter", "", filter)
+            restrictions.check_filter("subscription.filter", "", filter)
         }
-        "Destinations/TestDraft" => offer()?.kind(&decode::<v1::TestDraftRequest>(request)?.kind),
+        "Destinations/TestDraft" => {
+            restrictions()?.check_kind(&decode::<v1::TestDraftRequest>(request)?.kind)
+        }
         "Destinations/Update" => {
             let request: v1::UpdateDestinationRequest = decode(request)?;
-            offer()?.transform(&request.destination, request.transform.as_ref())
+            restrictions()?.check_transform(&request.destination, request.transform.as_ref())
         }
         "Destinations/Preview" => {
             let request: v1::PreviewTransformRequest = decode(request)?;
-            offer()?.transform(&request.destination, request.transform.as_ref())
+            restrictions()?.check_transform(&request.destination, request.transform.as_ref())
         }
         "Routes/Create" => {
             let request: v1::CreateRouteRequest = decode(request)?;
-            offer()?.filter("filter", "", Some(&request.filter))
+            restrictions()?.check_filter("filter", "", Some(&request.filter))
         }
         "Routes/Update" => {
             let request: v1::UpdateRouteRequest = decode(request)?;
-            offer()?.filter("filter", &request.route, request.filter.as_ref())
+            restrictions()?.check_filter("filter", &request.route, request.filter.as_ref())
         }
         "Routes/Test" => {
             let request: v1::TestRouteRequest = decode(request)?;
-            offer()?.filter("filter", &request.route, request.filter.as_ref())
+            restrictions()?.check_filter("filter", &request.route, request.filter.as_ref())
         }
         _ => Ok(()),
     }
@@ -60,13 +62,13 @@ fn decode<M: Message + Default>(request: &[u8]) -> Result<M, ApiError> {
 }
 
 /// What the portal offers to one tenant.
-struct Offer<'a> {
+struct PortalRestrictions<'a> {
     view: &'a dyn StoreReader,
     settings: PortalSettings,
     tenant: Option<Tenant>,
 }
 
-impl<'a> Offer<'a> {
+impl<'a> PortalRestrictions<'a> {
     fn read(view: &'a dyn StoreReader, tenant: &str) -> Result<Self, ApiError> {
         Ok(Self {
             view,
@@ -78,9 +80,9 @@ impl<'a> Offer<'a> {
         })
     }
 
-    fn kind(&self, kind: &str) -> Result<(), ApiError> {
+    fn check_kind(&self, kind: &str) -> Result<(), ApiError> {
         let offered = &self.settings.kinds;
-        match offered.is_empty() || offered.iter().any(|one| one == kind) {
+        match offered.is_empty() || offered.iter().any(|item| item == kind) {
             true => Ok(()),
             false => Err(ApiError::invalid(
                 "kind",
@@ -90,7 +92,7 @@ impl<'a> Offer<'a> {
     }
 
     /// Checks the filter that a request sets on a route. `route` is empty for a new route.
-    fn filter(&self, field: &str, route: &str, filter: Option<&String>) -> Result<(), ApiError> {
+    fn check_filter(&self, field: &str, route: &str, filter: Option<&String>) -> Result<(), ApiError> {
         let Some(filter) = filter.filter(|_| !self.settings.filters) else {
             return Ok(());
         };
@@ -99,7 +101,7 @@ impl<'a> Offer<'a> {
             .as_ref()
             .map(|tenant| config::routes(self.view, tenant));
         let routes = routes.transpose()?.unwrap_or_default();
-        let stored = routes.iter().find(|one| one.id.as_str() == route);
+        let stored = routes.iter().find(|item| item.id.as_str() == route);
         match filter == stored.map_or("", |route| route.filter.as_str()) {
             true => Ok(()),
             false => Err(ApiError::invalid(
@@ -110,7 +112,7 @@ impl<'a> Offer<'a> {
     }
 
     /// Checks the transform that a request sets on a destination. `destination` is empty for a new destination.
-    fn transform(&self, destination: &str, transform: Option<&String>) -> Result<(), ApiError> {
+    fn check_transform(&self, destination: &str, transform: Option<&String>) -> Result<(), ApiError> {
         let Some(transform) = transform.filter(|_| !self.settings.transforms) else {
             return Ok(());
         };
@@ -118,7 +120,7 @@ impl<'a> Offer<'a> {
             (Some(tenant), Ok(id)) => config::destination(self.view, tenant, &id)?,
             _ => None,
         };
-        match *transform == stored.map(|one| one.spec.transform).unwrap_or_default() {
+        match *transform == stored.map(|item| item.spec.transform).unwrap_or_default() {
             true => Ok(()),
             false => Err(ApiError::invalid(
                 "transform",
@@ -135,18 +137,18 @@ mod tests {
     use super::*;
 
     /// Returns whether a message, or a message within it, has a text field for a destination type or a script.
-    fn has_choice(files: &FileDescriptorSet, name: &str) -> bool {
+    fn has_restricted_field(files: &FileDescriptorSet, name: &str) -> bool {
         let is_choice = |field: &FieldDescriptorProto| match field.type_name() {
             "" => ["kind", "filter", "transform"].contains(&field.name()),
-            inner => has_choice(files, inner),
+            inner => has_restricted_field(files, inner),
         };
         let mut messages = files.file.iter().flat_map(|file| &file.message_type);
-        let message = messages.find(|one| name.strip_prefix(".pushrail.v1.") == Some(one.name()));
+        let message = messages.find(|item| name.strip_prefix(".pushrail.v1.") == Some(item.name()));
         message.is_some_and(|message| message.field.iter().any(is_choice))
     }
 
     #[test]
-    fn every_method_that_takes_a_destination_type_or_a_script_is_checked() {
+    fn checks_all_methods_with_kind_or_script() {
         let files = FileDescriptorSet::decode(pushrail_api::FILE_DESCRIPTOR_SET).unwrap();
         let reads = ["Destinations/List", "Kinds/Get", "Kinds/Setup", "Stats/Get"];
         let mut checked = 0;
@@ -154,7 +156,7 @@ mod tests {
         for service in files.file.iter().flat_map(|file| &file.service) {
             for method in &service.method {
                 let path = format!("{}/{}", service.name(), method.name());
-                if has_choice(&files, method.input_type()) && !reads.contains(&path.as_str()) {
+                if has_restricted_field(&files, method.input_type()) && !reads.contains(&path.as_str()) {
                     assert!(
                         include_str!("offer.rs").contains(&format!("{path:?} =>")),
                         "{path}"

@@ -17,53 +17,56 @@ use tracing_subscriber::filter::LevelFilter;
 use crate::config::mask;
 
 /// A parser with its description.
-pub struct Rule<T> {
+pub struct ValueRule<T> {
     /// A description of the values that the parser accepts.
     pub allowed: String,
     /// Returns the value, or `None` if the string is invalid.
-    pub parse: Parse<T>,
+    pub parse: ParseFn<T>,
 }
 
 /// Parses a string.
-pub type Parse<T> = Box<dyn Fn(&str) -> Option<T>>;
+pub type ParseFn<T> = Box<dyn Fn(&str) -> Option<T>>;
 
-pub(super) fn rule<T>(allowed: impl Into<String>, parse: impl Fn(&str) -> Option<T> + 'static) -> Rule<T> {
-    Rule {
+pub(super) fn new_rule<T>(
+    allowed: impl Into<String>,
+    parse: impl Fn(&str) -> Option<T> + 'static,
+) -> ValueRule<T> {
+    ValueRule {
         allowed: allowed.into(),
         parse: Box::new(parse),
     }
 }
 
 /// A whole number.
-pub fn whole(min: u64, max: u64) -> Rule<u64> {
+pub fn u64_in_range(min: u64, max: u64) -> ValueRule<u64> {
     let allowed = if max == u64::MAX {
         format!("a whole number of at least {min}")
     } else {
         format!("a whole number from {min} to {max}")
     };
-    rule(allowed, move |text| {
+    new_rule(allowed, move |text| {
         text.parse().ok().filter(|value| (min..=max).contains(value))
     })
 }
 
 /// A whole number that fits `usize`.
-pub fn count(min: usize, max: usize) -> Rule<usize> {
-    rule(format!("a whole number from {min} to {max}"), move |text| {
+pub fn usize_in_range(min: usize, max: usize) -> ValueRule<usize> {
+    new_rule(format!("a whole number from {min} to {max}"), move |text| {
         text.parse().ok().filter(|value| (min..=max).contains(value))
     })
 }
 
 /// The path of a directory.
-pub fn directory() -> Rule<String> {
-    rule("a directory path", |text| {
+pub fn directory() -> ValueRule<String> {
+    new_rule("a directory path", |text| {
         let path = !text.is_empty() && shell_syntax::find_problem(text).is_none();
         path.then(|| text.to_owned())
     })
 }
 
 /// Any string that is not in quotes. It may be empty.
-pub fn any_text() -> Rule<String> {
-    rule("a string", |text| {
+pub fn unquoted_string() -> ValueRule<String> {
+    new_rule("a string", |text| {
         shell_syntax::check_enclosing_quotes(text)
             .is_none()
             .then(|| text.to_owned())
@@ -71,14 +74,14 @@ pub fn any_text() -> Rule<String> {
 }
 
 /// A boolean.
-pub fn yes_or_no() -> Rule<bool> {
-    rule("true or false", |text| text.parse().ok())
+pub fn boolean() -> ValueRule<bool> {
+    new_rule("true or false", |text| text.parse().ok())
 }
 
 /// Accepts one of the names in `choices`.
-pub fn choice<T: Copy + 'static>(choices: &'static [(&'static str, T)]) -> Rule<T> {
+pub fn choice<T: Copy + 'static>(choices: &'static [(&'static str, T)]) -> ValueRule<T> {
     let names: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
-    rule(format!("one of {}", names.join(", ")), move |text| {
+    new_rule(format!("one of {}", names.join(", ")), move |text| {
         choices
             .iter()
             .find(|(name, _)| *name == text)
@@ -87,20 +90,20 @@ pub fn choice<T: Copy + 'static>(choices: &'static [(&'static str, T)]) -> Rule<
 }
 
 /// A log level.
-pub fn log_level() -> Rule<String> {
-    rule(
+pub fn log_level() -> ValueRule<String> {
+    new_rule(
         "off, error, warn, info, debug or trace, or a list of filters such as `info,pushrail_raft=debug`",
         |text| {
             let parts: Vec<&str> = text.split(',').map(str::trim).collect();
             let filter = parts.join(",");
-            (levels(&parts) && EnvFilter::try_new(&filter).is_ok()).then_some(filter)
+            (are_log_directives(&parts) && EnvFilter::try_new(&filter).is_ok()).then_some(filter)
         },
     )
 }
 
 /// Whether each part is a log level or has the form `target=level`. `EnvFilter` would treat any other word, such as a
 /// misspelled level, as a target name, and would turn off logging for all other targets.
-fn levels(parts: &[&str]) -> bool {
+fn are_log_directives(parts: &[&str]) -> bool {
     parts.iter().all(|part| {
         let level = part.rsplit_once('=').map_or(*part, |(_, level)| level);
         // `LevelFilter` also accepts numbers and empty strings. Reject them, because their meaning is unclear to
@@ -110,27 +113,27 @@ fn levels(parts: &[&str]) -> bool {
 }
 
 /// An address to listen on.
-pub fn address() -> Rule<Address> {
-    rule("an IP address and port, such as 127.0.0.1:7400", |text| {
-        text.parse().ok().map(Address)
+pub fn listen_address() -> ValueRule<ListenAddress> {
+    new_rule("an IP address and port, such as 127.0.0.1:7400", |text| {
+        text.parse().ok().map(ListenAddress)
     })
 }
 
 /// A `SocketAddr` that implements `Default`. The default is only a placeholder for an invalid configuration value.
 #[derive(Clone, Copy, Debug)]
-pub struct Address(pub SocketAddr);
+pub struct ListenAddress(pub SocketAddr);
 
-impl Default for Address {
+impl Default for ListenAddress {
     fn default() -> Self {
         Self(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0))
     }
 }
 
 /// Host names and IP addresses, separated by commas.
-pub fn hosts() -> Rule<Vec<String>> {
+pub fn host_list() -> ValueRule<Vec<String>> {
     /// Enough for any node, and few enough for a certificate to fit into a TLS handshake.
     const HOSTS_MAX: usize = 100;
-    rule(
+    new_rule(
         format!("up to {HOSTS_MAX} host names or IP addresses without ports, such as events.example.com"),
         |text| {
             let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
@@ -142,8 +145,8 @@ pub fn hosts() -> Rule<Vec<String>> {
 }
 
 /// Networks, separated by commas.
-pub fn networks() -> Rule<Vec<IpNet>> {
-    rule(
+pub fn network_list() -> ValueRule<Vec<IpNet>> {
+    new_rule(
         "networks in CIDR notation, such as 10.0.0.0/8 or fd00::/8 (write IPv4 networks in IPv4 notation)",
         |text| {
             let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
@@ -154,25 +157,25 @@ pub fn networks() -> Rule<Vec<IpNet>> {
 }
 
 /// An egress proxy, or nothing.
-pub fn proxy() -> Rule<Option<EgressProxy>> {
-    rule(format!("{PROXY_FORM}, or an empty value"), |text| match text {
+pub fn proxy_or_empty() -> ValueRule<Option<EgressProxy>> {
+    new_rule(format!("{PROXY_FORM}, or an empty value"), |text| match text {
         "" => Some(None),
         text => EgressProxy::parse(text).map(Some),
     })
 }
 
 /// A tenant's id, or nothing.
-pub fn tenant_or_empty() -> Rule<Option<TenantId>> {
-    rule("a tenant ID, or an empty value", |text| match text {
+pub fn tenant_or_empty() -> ValueRule<Option<TenantId>> {
+    new_rule("a tenant ID, or an empty value", |text| match text {
         "" => Some(None),
         text => text.parse().ok().map(Some),
     })
 }
 
 /// The path of a file, or nothing.
-pub fn path_or_empty() -> Rule<Option<PathBuf>> {
+pub fn path_or_empty() -> ValueRule<Option<PathBuf>> {
     let allowed = "a file path that starts with / or ./ (not the file's contents), or an empty value";
-    rule(allowed, |text| match text {
+    new_rule(allowed, |text| match text {
         "" => Some(None),
         text => {
             let path = mask::is_path(text) && shell_syntax::find_problem(text).is_none();
@@ -182,17 +185,17 @@ pub fn path_or_empty() -> Rule<Option<PathBuf>> {
 }
 
 /// A duration within limits.
-pub fn duration(min: &'static str, max: &'static str) -> Rule<Duration> {
+pub fn duration_in_range(min: &'static str, max: &'static str) -> ValueRule<Duration> {
     let (low, high) = (parse_duration(min), parse_duration(max));
-    rule(
+    new_rule(
         format!("a duration from {min} to {max}, with a unit (us, ms, s, m, h or d)"),
         move |text| parse_duration(text).filter(|value| Some(*value) >= low && Some(*value) <= high),
     )
 }
 
 /// A number of bytes.
-pub fn size(min: usize, max: usize) -> Rule<usize> {
-    rule(describe_size_range(min, max), move |text| {
+pub fn size_in_range(min: usize, max: usize) -> ValueRule<usize> {
+    new_rule(describe_size_range(min, max), move |text| {
         parse_size(text).filter(|value| (min..=max).contains(value))
     })
 }
@@ -202,15 +205,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_network_that_would_allow_others_than_it_names_is_refused() {
-        let allowed = |text: &str| (networks().parse)(text).is_some();
+    fn rejects_ambiguous_network() {
+        let allowed = |text: &str| (network_list().parse)(text).is_some();
 
         assert!(allowed("") && allowed("10.0.0.0/8, fd00::/8") && allowed("::ffff:10.0.0.0/104"));
         assert!(!allowed("10.0.0.0/8,::ffff:10.0.0.0/8"));
     }
 
     #[test]
-    fn a_word_that_is_no_level_is_refused_and_does_not_silence_the_log() {
+    fn rejects_unknown_log_level() {
         for (text, allowed) in [
             ("info", true),
             ("WARN", true),
@@ -229,8 +232,8 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_says_its_bounds_and_keeps_them() {
-        let rule = size(1, 1 << 20);
+    fn rule_describes_and_enforces_bounds() {
+        let rule = size_in_range(1, 1 << 20);
 
         assert_eq!((rule.parse)("1MiB"), Some(1 << 20));
         assert_eq!((rule.parse)("2MiB"), None);

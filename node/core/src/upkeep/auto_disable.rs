@@ -9,19 +9,22 @@ use pushrail_model::units::format_duration;
 use tracing::info;
 
 use crate::convert;
-use crate::upkeep::{Interrupted, RetentionRun};
+use crate::upkeep::{RetentionError, RetentionRun};
 
 /// The actor name under which the change log records that a destination was disabled. The records have no client
 /// address for this actor.
 const ACTOR: &str = "pushrail";
 
 /// Disables the destinations whose attempts have all failed for their configured period.
-pub(super) async fn disable(retention: &RetentionRun) -> Result<(), Interrupted> {
+pub(super) async fn disable_failing(retention: &RetentionRun) -> Result<(), RetentionError> {
     let found = retention
         .query(|_, read, now| failing::find_to_disable(read, now))
         .await?;
     for failing in found {
-        let last = failing.last.map(convert::health::failure).unwrap_or_default();
+        let last = failing
+            .last
+            .map(convert::health::describe_failure)
+            .unwrap_or_default();
         let after = format_duration(failing.after.as_duration());
         let command = DisableDestination {
             partition: failing.partition,
@@ -36,7 +39,7 @@ pub(super) async fn disable(retention: &RetentionRun) -> Result<(), Interrupted>
             }),
         };
         retention
-            .carry_out("destinations", Command::DisableDestination(command))
+            .propose_and_pause("destinations", Command::DisableDestination(command))
             .await?;
     }
     Ok(())
@@ -44,31 +47,31 @@ pub(super) async fn disable(retention: &RetentionRun) -> Result<(), Interrupted>
 
 /// Turns deliveries that are waiting at a disabled destination into dead letters, once they have waited for as long as
 /// the retention period of dead letters.
-pub(super) async fn give_up_held(retention: &RetentionRun) -> Result<(), Interrupted> {
+pub(super) async fn dead_letter_held_deliveries(retention: &RetentionRun) -> Result<(), RetentionError> {
     let node = retention.replica.node();
     loop {
         let commands = retention
-            .query(move |keepers, read, now| held::find_expired(read, keepers, now, node))
+            .query(move |tenants, read, now| held::find_expired(read, tenants, now, node))
             .await?;
-        let mut given_up = 0;
+        let mut dead_lettered = 0;
         for command in commands {
             let response = retention
-                .carry_out("held deliveries", Command::RecordAttempts(command))
+                .propose_and_pause("held deliveries", Command::RecordAttempts(command))
                 .await?;
-            if let Response::Attempts(answers) = response {
-                given_up += answers
+            if let Response::Attempts(responses) = response {
+                dead_lettered += responses
                     .iter()
-                    .filter(|answer| **answer == RecordResult::Effective)
+                    .filter(|response| **response == RecordResult::Effective)
                     .count();
             }
         }
         // Stop if no command changed anything. Either no such deliveries are left, or the state machine rejects the
         // remaining commands.
-        if given_up == 0 {
+        if dead_lettered == 0 {
             return Ok(());
         }
         info!(
-            deliveries = given_up,
+            deliveries = dead_lettered,
             "deliveries became dead letters because their destinations were disabled for too long"
         );
     }

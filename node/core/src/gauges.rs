@@ -21,12 +21,12 @@ use tracing::{error, warn};
 
 use crate::keyring::{Keyring, SealState};
 use crate::metrics as names;
-use crate::telemetry::chain;
+use crate::telemetry::error_chain;
 
 /// How often the metrics are updated.
-const INTERVAL: Duration = Duration::from_secs(5);
+const UPDATE_INTERVAL: Duration = Duration::from_secs(5);
 /// The number of rows per read.
-const PAGE: usize = 1000;
+const PAGE_ROWS: usize = 1000;
 
 /// The number of keyless destinations while the issuer is off, as of the last update. Clones share the value.
 #[derive(Clone, Default)]
@@ -45,15 +45,15 @@ pub(crate) async fn run(
     keyless: KeylessCount,
     handle: &'static PrometheusHandle,
 ) {
-    let mut totals = Totals::new(replica.subscribe_changes());
+    let mut totals = DestinationTotals::new(replica.subscribe_changes());
     loop {
         // Moves collected samples into the histograms' buckets.
         handle.run_upkeep();
-        let (own, keyring) = (replica.clone(), Arc::clone(&keyring));
+        let (task_replica, keyring) = (replica.clone(), Arc::clone(&keyring));
         // Use a blocking thread, because reading the store may block.
         let updated = tokio::task::spawn_blocking(move || {
-            update_store_metrics(&own)?;
-            totals.update(&own, &keyring).map(|()| totals)
+            update_store_metrics(&task_replica)?;
+            totals.update(&task_replica, &keyring).map(|()| totals)
         });
         totals = match propagate_panic(updated.await) {
             Some(Ok(totals)) => {
@@ -62,12 +62,12 @@ pub(crate) async fn run(
                 totals
             }
             Some(Err(error)) => {
-                warn!(error = %chain(&error), "failed to read the state to update the metrics");
-                Totals::new(replica.subscribe_changes())
+                warn!(error = %error_chain(&error), "failed to read the state to update the metrics");
+                DestinationTotals::new(replica.subscribe_changes())
             }
-            None => Totals::new(replica.subscribe_changes()),
+            None => DestinationTotals::new(replica.subscribe_changes()),
         };
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep(UPDATE_INTERVAL).await;
     }
 }
 
@@ -92,7 +92,7 @@ fn update_store_metrics(replica: &Replica) -> Result<(), StoreError> {
 
 /// Totals over all destinations. All destinations are read at the start, and whenever hints were missed. Otherwise,
 /// only the destinations that change are read again.
-struct Totals {
+struct DestinationTotals {
     changes: ChangeSubscription,
     dead_letters: HashMap<DestinationRef, u64>,
     /// For each destination, the worst encryption state of its credentials, and whether any of them conflicts with this
@@ -103,7 +103,7 @@ struct Totals {
     keyless: Option<HashSet<DestinationRef>>,
 }
 
-impl Totals {
+impl DestinationTotals {
     fn new(changes: ChangeSubscription) -> Self {
         Self {
             changes,
@@ -134,7 +134,7 @@ impl Totals {
         for (seal_state, _) in self.credentials.values() {
             counts[*seal_state as usize] += 1;
         }
-        counts[SealState::Retiring as usize] += retiring_event_keys(&view, keyring)?;
+        counts[SealState::Retiring as usize] += count_retiring_event_keys(&view, keyring)?;
         let locked = counts[SealState::Locked as usize];
         let signing_keys = issuer.keys;
         for key in &signing_keys {
@@ -151,7 +151,7 @@ impl Totals {
                  shards"
             );
         }
-        let key_conflicts = signing_keys.iter().any(|key| keyring.conflicts(&key.sealed));
+        let key_conflicts = signing_keys.iter().any(|key| keyring.conflicts_with(&key.sealed));
         keyring.set_conflict(key_conflicts || self.credentials.values().any(|(_, conflicts)| *conflicts));
         keyring.set_locked_destinations(locked);
         replica.report_locked_destinations(locked);
@@ -165,10 +165,10 @@ impl Totals {
         self.credentials.clear();
         let mut after = None;
         loop {
-            let (rows, next) = query::config::all_destinations(view, after.as_deref(), PAGE)?;
+            let (rows, next) = query::config::all_destinations(view, after.as_deref(), PAGE_ROWS)?;
             for (partition, tenant, destination) in rows {
-                let of = (partition, tenant, destination.number);
-                self.read_destination(view, keyring, of, &destination)?;
+                let destination_ref = (partition, tenant, destination.number);
+                self.read_destination(view, keyring, destination_ref, &destination)?;
             }
             after = next;
             if after.is_none() {
@@ -184,21 +184,34 @@ impl Totals {
         hint: Hint,
     ) -> Result<(), StoreError> {
         match hint {
-            Hint::Health { destination: of, .. } => {
-                match query::counts::for_destination(view, of.0, of.1, of.2)?.dead {
-                    0 => drop(self.dead_letters.remove(&of)),
-                    dead => drop(self.dead_letters.insert(of, dead)),
-                }
-            }
+            Hint::Health {
+                destination: destination_ref,
+                ..
+            } => match query::counts::for_destination(
+                view,
+                destination_ref.0,
+                destination_ref.1,
+                destination_ref.2,
+            )?
+            .dead
+            {
+                0 => drop(self.dead_letters.remove(&destination_ref)),
+                dead => drop(self.dead_letters.insert(destination_ref, dead)),
+            },
             Hint::Destination { queue } => {
-                let of = queue.destination_ref();
-                let destination = query::config::destination_by_number(view, of.0, of.1, of.2)?;
-                self.credentials.remove(&of);
+                let destination_ref = queue.destination_ref();
+                let destination = query::config::destination_by_number(
+                    view,
+                    destination_ref.0,
+                    destination_ref.1,
+                    destination_ref.2,
+                )?;
+                self.credentials.remove(&destination_ref);
                 if let Some(keyless) = &mut self.keyless {
-                    keyless.remove(&of);
+                    keyless.remove(&destination_ref);
                 }
                 if let Some(destination) = destination.filter(|destination| !destination.is_removed()) {
-                    self.read_destination(view, keyring, of, &destination)?;
+                    self.read_destination(view, keyring, destination_ref, &destination)?;
                 }
             }
             Hint::Due { .. } | Hint::Shard(_) => {}
@@ -210,41 +223,44 @@ impl Totals {
         &mut self,
         view: &dyn StoreReader,
         keyring: &Keyring,
-        of: DestinationRef,
+        destination_ref: DestinationRef,
         destination: &Destination,
     ) -> Result<(), StoreError> {
-        self.credentials.insert(of, credentials(keyring, destination));
+        self.credentials
+            .insert(destination_ref, credential_seal_state(keyring, destination));
         if let Some(keyless) = &mut self.keyless
-            && let Some(tenant) = query::config::tenant_by_number(view, of.0, of.1)?
-            && let Ok((spec, _)) = keyring.unlock(&tenant.id, destination, Timestamp::ZERO)
+            && let Some(tenant) = query::config::tenant_by_number(view, destination_ref.0, destination_ref.1)?
+            && let Ok((spec, _)) = keyring.decrypt_spec(&tenant.id, destination, Timestamp::ZERO)
             && registry::identity_field(&spec).is_some()
         {
-            keyless.insert(of);
+            keyless.insert(destination_ref);
         }
         Ok(())
     }
 }
 
-fn credentials(keyring: &Keyring, destination: &Destination) -> (SealState, bool) {
+fn credential_seal_state(keyring: &Keyring, destination: &Destination) -> (SealState, bool) {
     let current = &destination.spec.credential;
     let previous = destination.previous.iter().map(|previous| &previous.credential);
     let states = previous.clone().map(|stored| keyring.seal_state(stored));
     (
         states.fold(keyring.seal_state(current), SealState::max),
-        previous.chain([current]).any(|stored| keyring.conflicts(stored)),
+        previous
+            .chain([current])
+            .any(|stored| keyring.conflicts_with(stored)),
     )
 }
 
 /// Counts the private events whose keys are still encrypted with a retiring key. A retiring key is any key in the
 /// keyring except the first. Counting stops after the first page that has such an event, so the result is a lower
 /// bound. Zero means that no private event needs a retiring key.
-fn retiring_event_keys(view: &dyn StoreReader, keyring: &Keyring) -> Result<u64, StoreError> {
+fn count_retiring_event_keys(view: &dyn StoreReader, keyring: &Keyring) -> Result<u64, StoreError> {
     if !keyring.is_rotating() {
         return Ok(0);
     }
     let mut after = None;
     loop {
-        let mut keys = query::working_keys::list(view, after.as_ref(), PAGE)?;
+        let mut keys = query::working_keys::list(view, after.as_ref(), PAGE_ROWS)?;
         let retiring = keys
             .iter()
             .filter(|key| keyring.seal_state(&key.sealed) == SealState::Retiring)

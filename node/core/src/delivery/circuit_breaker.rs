@@ -17,16 +17,16 @@ const PROBE_PAUSE_MAX: Span = Span::from_secs(30);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ExchangeResult {
     /// The destination works, even if it rejected some events.
-    Works,
+    Succeeded,
     /// All events failed with a transient error.
-    Fails,
+    Failed,
     /// Nothing was sent.
     Unknown,
 }
 
 /// The limits of one destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct PaceLimits {
+pub(crate) struct PacingLimits {
     /// The maximum number of events per second, or 0 for no limit.
     pub(crate) rate: u32,
     /// The destination's longest retry delay. The pause between probes never exceeds it.
@@ -35,11 +35,11 @@ pub(crate) struct PaceLimits {
 
 /// The pacing state of all destinations that have a rate limit or are failing.
 #[derive(Debug, Default)]
-pub(crate) struct Paces(HashMap<QueueKey, Pace>);
+pub(crate) struct CircuitBreakers(HashMap<QueueKey, CircuitBreaker>);
 
 #[derive(Clone, Copy, Debug)]
-struct Pace {
-    limits: PaceLimits,
+struct CircuitBreaker {
+    limits: PacingLimits,
     /// The earliest time at which the rate limit allows more events.
     rate_allows_at: Timestamp,
     /// The number of consecutive failed requests.
@@ -51,16 +51,22 @@ struct Pace {
     next_probe_at: Timestamp,
 }
 
-impl Pace {
-    fn forgive(&mut self) {
+impl CircuitBreaker {
+    fn reset_failures(&mut self) {
         (self.failures, self.probes) = (0, 0);
     }
 }
 
-impl Paces {
+impl CircuitBreakers {
     /// Notes that `events` events are being sent.
-    pub(crate) fn sent(&mut self, queue: QueueKey, events: usize, limits: PaceLimits, now: Timestamp) {
-        let pace = self.0.entry(queue).or_insert(Pace {
+    pub(crate) fn record_sent(
+        &mut self,
+        queue: QueueKey,
+        events: usize,
+        limits: PacingLimits,
+        now: Timestamp,
+    ) {
+        let breaker = self.0.entry(queue).or_insert(CircuitBreaker {
             limits,
             rate_allows_at: Timestamp::ZERO,
             failures: 0,
@@ -68,65 +74,65 @@ impl Paces {
             probes: 0,
             next_probe_at: Timestamp::ZERO,
         });
-        pace.limits = limits;
+        breaker.limits = limits;
         if limits.rate > 0 {
             let micros = events as u64 * 1_000_000 / u64::from(limits.rate);
-            pace.rate_allows_at = pace.rate_allows_at.max(now).plus(Span(micros));
+            breaker.rate_allows_at = breaker.rate_allows_at.max(now).plus(Span(micros));
         }
     }
 
     /// Notes the result of a request to a destination.
-    pub(crate) fn ended(&mut self, queue: QueueKey, result: ExchangeResult, now: Timestamp) {
-        let Some(pace) = self.0.get_mut(&queue) else {
+    pub(crate) fn record_result(&mut self, queue: QueueKey, result: ExchangeResult, now: Timestamp) {
+        let Some(breaker) = self.0.get_mut(&queue) else {
             return;
         };
         match result {
-            ExchangeResult::Works => pace.forgive(),
-            ExchangeResult::Fails => {
-                if pace.failures == 0 {
-                    pace.failing_since = now;
+            ExchangeResult::Succeeded => breaker.reset_failures(),
+            ExchangeResult::Failed => {
+                if breaker.failures == 0 {
+                    breaker.failing_since = now;
                 }
-                pace.failures = pace.failures.saturating_add(1);
-                if pace.failures >= FAILURES_MAX && now.since(pace.failing_since) >= FAILING_FOR {
-                    let pause = Span(PROBE_PAUSE_MIN.0 << pace.probes.min(5)).min(PROBE_PAUSE_MAX);
-                    pace.next_probe_at = now.plus(pause.min(pace.limits.longest_delay));
-                    pace.probes = pace.probes.saturating_add(1);
+                breaker.failures = breaker.failures.saturating_add(1);
+                if breaker.failures >= FAILURES_MAX && now.since(breaker.failing_since) >= FAILING_FOR {
+                    let pause = Span(PROBE_PAUSE_MIN.0 << breaker.probes.min(5)).min(PROBE_PAUSE_MAX);
+                    breaker.next_probe_at = now.plus(pause.min(breaker.limits.longest_delay));
+                    breaker.probes = breaker.probes.saturating_add(1);
                 }
             }
             ExchangeResult::Unknown => {}
         }
-        if pace.failures == 0 && pace.rate_allows_at <= now {
+        if breaker.failures == 0 && breaker.rate_allows_at <= now {
             self.0.remove(&queue);
         }
     }
 
     /// Whether a destination is failing and receives only single events as probes.
     pub(crate) fn is_probing(&self, queue: QueueKey) -> bool {
-        self.0.get(&queue).is_some_and(|pace| pace.probes > 0)
+        self.0.get(&queue).is_some_and(|breaker| breaker.probes > 0)
     }
 
     /// Whether the next probe of a failing destination should be an event that was never attempted. The destination may
     /// be rejecting only the events that have failed so far, and those must not block all the others. Probes therefore
     /// alternate between an event that was never attempted and the event that has been due the longest.
-    pub(crate) fn probes_untried(&self, queue: QueueKey) -> bool {
-        self.0.get(&queue).is_some_and(|pace| pace.probes % 2 == 1)
+    pub(crate) fn should_probe_untried(&self, queue: QueueKey) -> bool {
+        self.0.get(&queue).is_some_and(|breaker| breaker.probes % 2 == 1)
     }
 
     /// Resets a destination's failure count after the destination was updated, because the update may have fixed the
     /// problem.
-    pub(crate) fn forgive(&mut self, queue: QueueKey) {
-        if let Some(pace) = self.0.get_mut(&queue) {
-            pace.forgive();
+    pub(crate) fn reset_failures(&mut self, queue: QueueKey) {
+        if let Some(breaker) = self.0.get_mut(&queue) {
+            breaker.reset_failures();
         }
     }
 
     /// Returns the earliest time at which anything may be sent to a destination.
-    pub(crate) fn allows_at(&self, queue: QueueKey) -> Timestamp {
+    pub(crate) fn next_allowed_at(&self, queue: QueueKey) -> Timestamp {
         self.0
             .get(&queue)
-            .map_or(Timestamp::ZERO, |pace| match pace.probes > 0 {
-                true => pace.rate_allows_at.max(pace.next_probe_at),
-                false => pace.rate_allows_at,
+            .map_or(Timestamp::ZERO, |breaker| match breaker.probes > 0 {
+                true => breaker.rate_allows_at.max(breaker.next_probe_at),
+                false => breaker.rate_allows_at,
             })
     }
 
@@ -142,12 +148,12 @@ mod tests {
 
     use super::*;
 
-    const LIMITS: PaceLimits = PaceLimits {
+    const LIMITS: PacingLimits = PacingLimits {
         rate: 0,
         longest_delay: Span::from_secs(3600),
     };
 
-    fn queue() -> QueueKey {
+    fn queue_key() -> QueueKey {
         QueueKey {
             shard: ShardId::new(0).unwrap(),
             tenant: TenantNo(1),
@@ -156,47 +162,55 @@ mod tests {
     }
 
     #[test]
-    fn a_rate_limit_holds_on_average() {
-        let (mut paces, now) = (Paces::default(), Timestamp(1_000_000));
-        let limits = PaceLimits { rate: 10, ..LIMITS };
+    fn rate_limit_holds_on_average() {
+        let (mut breakers, now) = (CircuitBreakers::default(), Timestamp(1_000_000));
+        let limits = PacingLimits { rate: 10, ..LIMITS };
 
-        paces.sent(queue(), 1, limits, now);
-        paces.sent(queue(), 20, limits, now);
+        breakers.record_sent(queue_key(), 1, limits, now);
+        breakers.record_sent(queue_key(), 20, limits, now);
 
-        assert_eq!(paces.allows_at(queue()), now.plus(Span(2_100_000)));
-        paces.ended(queue(), ExchangeResult::Works, now);
+        assert_eq!(breakers.next_allowed_at(queue_key()), now.plus(Span(2_100_000)));
+        breakers.record_result(queue_key(), ExchangeResult::Succeeded, now);
         assert_eq!(
-            paces.allows_at(queue()),
+            breakers.next_allowed_at(queue_key()),
             now.plus(Span(2_100_000)),
             "it holds after the answer"
         );
-        paces.ended(queue(), ExchangeResult::Works, now.plus(Span::from_secs(3)));
-        assert_eq!(paces.allows_at(queue()), Timestamp::ZERO);
+        breakers.record_result(
+            queue_key(),
+            ExchangeResult::Succeeded,
+            now.plus(Span::from_secs(3)),
+        );
+        assert_eq!(breakers.next_allowed_at(queue_key()), Timestamp::ZERO);
     }
 
     #[test]
-    fn a_destination_that_fails_is_probed_until_it_works() {
-        let (mut paces, mut now) = (Paces::default(), Timestamp(1_000_000));
-        let fails = |paces: &mut Paces, now: Timestamp| {
-            paces.sent(queue(), 1, LIMITS, now);
-            paces.ended(queue(), ExchangeResult::Fails, now);
-            paces.allows_at(queue()).since(now).as_duration().as_secs()
+    fn probes_failing_destination_until_success() {
+        let (mut breakers, mut now) = (CircuitBreakers::default(), Timestamp(1_000_000));
+        let fail_once = |breakers: &mut CircuitBreakers, now: Timestamp| {
+            breakers.record_sent(queue_key(), 1, LIMITS, now);
+            breakers.record_result(queue_key(), ExchangeResult::Failed, now);
+            breakers
+                .next_allowed_at(queue_key())
+                .since(now)
+                .as_duration()
+                .as_secs()
         };
         for _ in 0..FAILURES_MAX * 2 {
-            assert_eq!(fails(&mut paces, now), 0, "some events may fail at once");
+            assert_eq!(fail_once(&mut breakers, now), 0, "some events may fail at once");
         }
 
         now = now.plus(FAILING_FOR);
-        let pauses: Vec<u64> = (0..8).map(|_| fails(&mut paces, now)).collect();
+        let pauses: Vec<u64> = (0..8).map(|_| fail_once(&mut breakers, now)).collect();
 
         assert_eq!(pauses, [1, 2, 4, 8, 16, 30, 30, 30]);
-        assert!(paces.is_probing(queue()));
-        assert!(!paces.probes_untried(queue()), "every second one is");
-        fails(&mut paces, now);
-        assert!(paces.probes_untried(queue()));
-        paces.sent(queue(), 1, LIMITS, now);
-        paces.ended(queue(), ExchangeResult::Works, now);
-        assert!(!paces.is_probing(queue()));
-        assert_eq!(paces.allows_at(queue()), Timestamp::ZERO);
+        assert!(breakers.is_probing(queue_key()));
+        assert!(!breakers.should_probe_untried(queue_key()), "every second one is");
+        fail_once(&mut breakers, now);
+        assert!(breakers.should_probe_untried(queue_key()));
+        breakers.record_sent(queue_key(), 1, LIMITS, now);
+        breakers.record_result(queue_key(), ExchangeResult::Succeeded, now);
+        assert!(!breakers.is_probing(queue_key()));
+        assert_eq!(breakers.next_allowed_at(queue_key()), Timestamp::ZERO);
     }
 }

@@ -18,21 +18,21 @@ use pushrail_model::time::{Span, Timestamp};
 use pushrail_raft::replica::AppliedProposal;
 use tokio::time::Instant;
 
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::validator::FieldValidator;
 
 /// Marks a call as coming from the console or the portal. It is a request extension, so no external caller can set it.
 #[derive(Clone)]
-pub(crate) struct FromConsole {
+pub(crate) struct ConsoleCall {
     /// The credential fields that were entered along with an update of a destination, as a JSON object.
     pub(crate) credential: String,
 }
 
-impl FromConsole {
+impl ConsoleCall {
     /// Moves a user name and password, if the new URL contains them, into the credential that was entered with the
     /// update.
-    pub(super) fn separate(
+    pub(super) fn extract_url_credentials(
         &mut self,
         kind: &str,
         request: &mut UpdateDestinationRequest,
@@ -42,57 +42,57 @@ impl FromConsole {
         {
             (request.settings, self.credential) = (Some(settings), credential);
         }
-        let mut validator = Validator::default();
-        validator.size("credential", &self.credential, limits::CREDENTIAL_BYTES_MAX);
-        validator.adapter_result(registry::check_url_has_no_password(kind, request.settings()));
+        let mut validator = FieldValidator::default();
+        validator.check_length("credential", &self.credential, limits::CREDENTIAL_BYTES_MAX);
+        validator.collect_adapter_errors(registry::check_url_has_no_password(kind, request.settings()));
         validator.finish(Some(()))
     }
 }
 
 /// The credential that replaces the stored credential when a destination is updated.
-pub(super) struct Replacement {
+pub(super) struct ReplacementCredential {
     sealed: bytes::Bytes,
     certificate_expires: Option<Timestamp>,
     overlap: Span,
 }
 
-impl Operations {
+impl ApiOperations {
     /// Applies the requested changes. If they affect where or how a stored secret is sent, checks that the secret was
     /// entered again.
-    pub(super) fn changed_in_console(
+    pub(super) fn apply_console_update(
         &self,
         tenant: &TenantId,
-        present: &Destination,
+        current: &Destination,
         request: &UpdateDestinationRequest,
-        console: &FromConsole,
-    ) -> Result<(DestinationSpec, Option<Replacement>), ApiError> {
-        let entered = parse(console.credential.as_bytes())?;
-        let stored = || parse(&self.open_credential(tenant, present)?);
-        let mut candidate = present.clone();
+        console: &ConsoleCall,
+    ) -> Result<(DestinationSpec, Option<ReplacementCredential>), ApiError> {
+        let entered = parse_credential(console.credential.as_bytes())?;
+        let stored = || parse_credential(&self.open_credential(tenant, current)?);
+        let mut candidate = current.clone();
         if !entered.is_empty() {
             let plain = entered.clone().inherit_missing_from(stored()?).to_json();
-            candidate.spec.credential = self.seal(tenant, &present.id, plain.as_bytes())?;
+            candidate.spec.credential = self.seal_credential(tenant, &current.id, plain.as_bytes())?;
             candidate.spec.certificate_expires =
-                self.certificate_expiry(plain.as_bytes(), present.spec.certificate_expires)?;
+                self.certificate_expiry(plain.as_bytes(), current.spec.certificate_expires)?;
         }
-        let spec = self.changed(tenant, &candidate, request)?;
+        let spec = self.apply_update(tenant, &candidate, request)?;
         if !entered.is_empty() {
             self.check_settings(tenant, &candidate, &spec)?;
         }
-        let redirect = SecretExposure::from_change(&present.spec, &spec);
+        let redirect = SecretExposure::from_change(&current.spec, &spec);
         if let Some(redirect) = &redirect {
-            check_entered(redirect, &stored()?, &entered)?;
+            check_secrets_reentered(redirect, &stored()?, &entered)?;
         }
         // Webhooks use previous credentials only to sign requests. Other destination types send them to the receiver.
         let only_signs = registry::find_adapter(&spec.kind)
-            .is_some_and(|one| one.spec().family == DestinationFamily::Webhooks);
-        let ends_previous = redirect.is_some() && !only_signs && !present.previous.is_empty();
+            .is_some_and(|adapter| adapter.spec().family == DestinationFamily::Webhooks);
+        let ends_previous = redirect.is_some() && !only_signs && !current.previous.is_empty();
         // If a webhook has previous signing secrets, keep them by rotating with the smallest nonzero overlap. An
         // overlap of zero would expire them. The exception is a destination that already has the maximum number of
         // previous credentials: the state machine then accepts only an overlap of zero.
         let keeps_previous =
-            only_signs && (1..limits::PREVIOUS_CREDENTIALS_MAX).contains(&present.previous.len());
-        let replacement = (!entered.is_empty() || ends_previous).then_some(Replacement {
+            only_signs && (1..limits::PREVIOUS_CREDENTIALS_MAX).contains(&current.previous.len());
+        let replacement = (!entered.is_empty() || ends_previous).then_some(ReplacementCredential {
             sealed: candidate.spec.credential,
             certificate_expires: candidate.spec.certificate_expires,
             overlap: Span(keeps_previous.into()),
@@ -105,7 +105,7 @@ impl Operations {
     pub(super) async fn propose_with_credential(
         &self,
         update: UpdateDestination,
-        replacement: Replacement,
+        replacement: ReplacementCredential,
         deadline: Instant,
     ) -> Result<AppliedProposal, ApiError> {
         let version = update.version + 1;
@@ -124,39 +124,42 @@ impl Operations {
         // rotation to be rejected and the update to be accepted, and the old secret would be used with the new
         // settings.
         let update = Command::UpdateDestination(update);
-        let proposed = self.propose_together(update, vec![rotation], deadline).await?;
+        let proposed = self
+            .propose_in_one_entry(update, vec![rotation], deadline)
+            .await?;
         if let Response::Destination { .. } = proposed.response {
             return Ok(proposed);
         }
-        let error = ApiError::unexpected(&proposed.response);
+        let error = ApiError::from_unexpected_response(&proposed.response);
         // This is the case in which exactly one concurrent change was applied first. That change made the update fail,
         // but the rotation was still applied. The rotation expects the version that the update would have created, and
         // the concurrent change created the same version number.
-        if error == (ApiError::VersionMoved { present: version }) {
-            let why = "the credential was saved, but your other changes were not, because the destination \
+        if error == (ApiError::VersionConflict { current: version }) {
+            let reason = "the credential was saved, but your other changes were not, because the destination \
                 was changed at the same time; reload the form";
-            return Err(ApiError::invalid("credential", why));
+            return Err(ApiError::invalid("credential", reason));
         }
         Err(error)
     }
 }
 
-fn check_entered(
+fn check_secrets_reentered(
     redirect: &SecretExposure,
     stored: &Credential,
     entered: &Credential,
 ) -> Result<(), ApiError> {
-    let mut validator = Validator::default();
+    let mut validator = FieldValidator::default();
     for name in redirect.exposed_secrets(stored) {
         if !entered.has_field(name) {
             let causes = redirect.causes.join(" and ");
-            let why = format!("changing {causes} affects where or how this secret is sent. Enter it again");
-            validator.reject(&format!("credential.{name}"), why);
+            let reason =
+                format!("changing {causes} affects where or how this secret is sent. Enter it again");
+            validator.reject(&format!("credential.{name}"), reason);
         }
     }
     validator.finish(Some(()))
 }
 
-fn parse(credential: &[u8]) -> Result<Credential, ApiError> {
+fn parse_credential(credential: &[u8]) -> Result<Credential, ApiError> {
     Credential::parse(credential).map_err(|invalid| ApiError::invalid(&invalid.field, invalid.reason))
 }

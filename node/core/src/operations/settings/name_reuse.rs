@@ -15,17 +15,17 @@ use pushrail_model::time::{Span, Timestamp};
 use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 
 /// How long the deletion of a tenant waits for the background removal of its destinations to finish.
-const REMOVALS_WITHIN: Duration = Duration::from_secs(1);
+const REMOVALS_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 /// The maximum number of unfinished destination removals that one poll reads.
 const REMOVALS_READ_MAX: usize = 1024;
 
 /// Filters out the change log records that belong to a deleted tenant with the same name. The caller must already have
 /// excluded the records from before `tenant` was created.
-pub(crate) fn own_changes(
+pub(crate) fn retain_own_changes(
     view: &dyn StoreReader,
     tenant: &Tenant,
     rows: Vec<(ChangeId, Change)>,
@@ -41,7 +41,9 @@ pub(crate) fn own_changes(
     )?;
     let mut own = Vec::new();
     for (id, change) in rows {
-        if creation.is_none_or(|creation| id.0 >= creation.0) && !is_left_over(view, tenant, &change)? {
+        if creation.is_none_or(|creation| id.0 >= creation.0)
+            && !is_from_deleted_tenant(view, tenant, &change)?
+        {
             own.push((id, change));
         }
     }
@@ -50,7 +52,11 @@ pub(crate) fn own_changes(
 
 /// Returns whether a change records background work for a destination that this tenant never had. Such a change belongs
 /// to a deleted tenant with the same name.
-fn is_left_over(view: &dyn StoreReader, tenant: &Tenant, change: &Change) -> Result<bool, StoreError> {
+fn is_from_deleted_tenant(
+    view: &dyn StoreReader,
+    tenant: &Tenant,
+    change: &Change,
+) -> Result<bool, StoreError> {
     let is_background = matches!(
         change.details.action,
         Action::DeliveriesCancelled | Action::DeadLettersExpired | Action::JobCancelled | Action::JobDone
@@ -90,24 +96,24 @@ fn last_change(
     time: std::ops::Range<Timestamp>,
     keep: impl Fn(&Change) -> bool,
 ) -> Result<Option<ChangeId>, StoreError> {
-    let wanted = changes::ChangeQuery {
+    let filter = changes::ChangeQuery {
         tenant: Some(name.clone()),
         since: time.start,
         until: time.end,
         direction: Direction::Descending,
     };
-    let page = changes::list(view, &wanted, None, keep, |_| true)?;
+    let page = changes::list(view, &filter, None, keep, |_| true)?;
     Ok(page.rows.first().map(|(id, _)| *id))
 }
 
-impl Operations {
+impl ApiOperations {
     /// Waits briefly until the removal of a tenant's destinations is recorded in the change log.
     ///
     /// Without this wait, a new tenant could take the same name before the record is written. The record would be
     /// hidden from the new tenant, and would leave a gap in that tenant's export of the change log.
     pub(super) async fn await_removals(&self, name: &TenantId, deadline: Instant) -> Result<(), StoreError> {
         let now = Instant::now();
-        let until = now + REMOVALS_WITHIN.min(deadline.saturating_duration_since(now) / 4);
+        let until = now + REMOVALS_TIMEOUT.min(deadline.saturating_duration_since(now) / 4);
         while Instant::now() < until && has_removals(&self.replica().view(), name)? {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -120,6 +126,8 @@ fn has_removals(view: &dyn StoreReader, name: &TenantId) -> Result<bool, StoreEr
         return Ok(false);
     };
     let steps = removals::next_destination_steps(view, REMOVALS_READ_MAX)?;
-    let own = (Partition::for_tenant(name), tenant.number);
-    Ok(steps.iter().any(|step| (step.partition, step.tenant) == own))
+    let tenant_key = (Partition::for_tenant(name), tenant.number);
+    Ok(steps
+        .iter()
+        .any(|step| (step.partition, step.tenant) == tenant_key))
 }

@@ -7,12 +7,12 @@ use super::*;
 
 const DAY: Duration = Duration::from_secs(86_400);
 
-impl World {
-    fn keepers(&self) -> Vec<TenantRetention> {
+impl TestNode {
+    fn tenant_retentions(&self) -> Vec<TenantRetention> {
         upkeep::tenant_retentions(&self.running.replica().view()).unwrap()
     }
 
-    fn attempts(&self) -> usize {
+    fn attempt_count(&self) -> usize {
         let view = self.running.replica().view();
         let filter = query::attempts::AttemptFilter {
             destination: Some(self.destination.number),
@@ -32,77 +32,80 @@ impl World {
         page.unwrap().rows.len()
     }
 
-    fn event(&self, event: EventId) -> Option<pushrail_model::event::Event> {
+    fn find_event(&self, event: EventId) -> Option<pushrail_model::event::Event> {
         let view = self.running.replica().view();
         query::event::event(&view, self.tenant.number, event).unwrap()
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn weeks_go_by_and_the_leader_lets_go_what_is_over() {
+async fn leader_deletes_expired_data() {
     let dir = tempfile::tempdir().unwrap();
-    let world = World::new(dir.path(), policy(&[])).await;
-    world.receiver.script(&[200, 401]);
+    let world = TestNode::new(dir.path(), retry_policy(&[])).await;
+    world.receiver.set_statuses(&[200, 401]);
     let delivered = world.publish(b"delivered").await;
-    world.ends(delivered).await;
+    world.await_final_state(delivered).await;
     let dead = world.publish(b"dead").await;
-    world.ends(dead).await;
+    world.await_final_state(dead).await;
 
     // Dead letters are kept for fourteen days.
     world.clock.advance(DAY * 15);
     eventually("the dead letter expires", || {
-        let (state, _) = world.story(dead)?;
+        let (state, _) = world.delivery_history(dead)?;
         matches!(state, DeliveryState::Expired { .. }).then_some(())
     })
     .await;
-    assert!(world.event(delivered).is_some());
+    assert!(world.find_event(delivered).is_some());
 
     // Events are kept for thirty days. The expired delivery stays recorded, without its payload.
     world.clock.advance(DAY * 16);
     eventually("the event goes", || {
-        world.event(delivered).is_none().then_some(())
+        world.find_event(delivered).is_none().then_some(())
     })
     .await;
-    eventually("the payload goes", || world.event(dead)?.stripped).await;
-    assert_eq!(world.event(dead).unwrap().new.payload.bytes.len(), 0);
-    assert_eq!(world.attempts(), 2);
+    eventually("the payload goes", || world.find_event(dead)?.stripped).await;
+    assert_eq!(world.find_event(dead).unwrap().new.payload.bytes.len(), 0);
+    assert_eq!(world.attempt_count(), 2);
 
     // Attempts are kept for ninety days, and so is the record of the expired delivery.
     world.clock.advance(DAY * 76);
-    eventually("the attempts go", || (world.attempts() == 0).then_some(())).await;
-    eventually("the record goes", || world.event(dead).is_none().then_some(())).await;
+    eventually("the attempts go", || (world.attempt_count() == 0).then_some(())).await;
+    eventually("the record goes", || {
+        world.find_event(dead).is_none().then_some(())
+    })
+    .await;
 
     // New events are still accepted and delivered.
     let event = world.publish(b"later").await;
-    let (state, _) = world.ends(event).await;
+    let (state, _) = world.await_final_state(event).await;
     assert!(matches!(state, DeliveryState::Delivered { .. }));
     world.running.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_waits_for_a_paused_destination_outlives_its_retention_and_arrives_whole() {
+async fn paused_delivery_outlives_retention() {
     let dir = tempfile::tempdir().unwrap();
-    let world = World::new(dir.path(), policy(&[])).await;
-    world.set(DesiredState::Paused, "p").await;
+    let world = TestNode::new(dir.path(), retry_policy(&[])).await;
+    world.set_destination_state(DesiredState::Paused, "p").await;
     let event = world.publish(b"kept for a long time").await;
 
     world.clock.advance(DAY * 40);
     eventually("it is carried forward", || {
         let view = world.running.replica().view();
-        let keeper = world.keepers()[0];
+        let retention = world.tenant_retentions()[0];
         // Wait until retention has examined the expired event and decided to keep it, and has no other events to
         // delete.
-        let over = upkeep::events::find_expired(&view, &keeper, query::clock(&view).unwrap()).unwrap();
-        let retained = upkeep::retained::count(&view, &keeper).unwrap();
-        (over.is_none() && retained == 1).then_some(())
+        let expired = upkeep::events::find_expired(&view, &retention, query::clock(&view).unwrap()).unwrap();
+        let retained = upkeep::retained::count(&view, &retention).unwrap();
+        (expired.is_none() && retained == 1).then_some(())
     })
     .await;
-    world.set(DesiredState::Active, "r").await;
+    world.set_destination_state(DesiredState::Active, "r").await;
 
     // Check the receiver instead of the state. The delivery's retention period has already ended, so its record is
     // deleted as soon as the event is delivered.
-    let taken = || world.receiver.with(|inner| inner.taken.first().cloned());
-    let (id, body, _) = eventually("it arrives", taken).await;
+    let received = || world.receiver.with_state(|inner| inner.received.first().cloned());
+    let (id, body, _) = eventually("it arrives", received).await;
     assert_eq!((id, &body[..]), (event.to_string(), &b"kept for a long time"[..]));
     world.running.stop().await;
 }

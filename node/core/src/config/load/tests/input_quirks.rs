@@ -3,9 +3,9 @@
 use super::*;
 
 #[test]
-fn quotes_blanks_and_variables_that_no_shell_took_away_are_refused_with_the_reason() {
+fn rejects_stray_quotes_spaces_and_variables() {
     let quotes = "quotes are treated as part of the value";
-    for (name, value, said) in [
+    for (name, value, expected) in [
         (
             "PUSHRAIL_DATA_DIR",
             "\"/data\"",
@@ -56,30 +56,30 @@ fn quotes_blanks_and_variables_that_no_shell_took_away_are_refused_with_the_reas
             (name, value),
         ];
 
-        let text = refusal(load(&Flags::default(), env(&all)));
+        let text = error_message(load(&NodeFlags::default(), env(&all)));
 
-        for part in [said[0], said[1], &format!("({name})")] {
+        for part in [expected[0], expected[1], &format!("({name})")] {
             assert!(text.contains(part), "{name}: {text}");
         }
         assert!(!text.contains("AQEB"), "{text}");
     }
     let quoted_path = flags(Some(PathBuf::from("\"node.toml\"")), &[]);
-    let text = refusal(load(&quoted_path, env(&[])));
+    let text = error_message(load(&quoted_path, env(&[])));
     assert!(text.contains(quotes), "{text}");
 }
 
 #[test]
-fn the_file_is_read_with_a_byte_order_mark_and_in_utf_16() {
-    let marked = "\u{feff}[delivery]\r\nconcurrency = 10\r\n";
-    let wide: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let (_dir, path) = file("");
+fn reads_file_with_bom_or_utf16() {
+    let with_bom = "\u{feff}[delivery]\r\nconcurrency = 10\r\n";
+    let utf16: Vec<u8> = with_bom.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let (_dir, path) = write_config_file("");
     let read = |saved: &[u8]| {
         std::fs::write(&path, saved).unwrap();
         load(&flags(Some(path.clone()), &[]), env(&[]))
     };
 
-    assert_eq!(read(marked.as_bytes()).unwrap().delivery.concurrency, 10);
-    assert_eq!(read(&wide).unwrap().delivery.concurrency, 10);
-    let latin_1 = refusal(read(b"# gr\xfc\xdfe\n"));
+    assert_eq!(read(with_bom.as_bytes()).unwrap().delivery.concurrency, 10);
+    assert_eq!(read(&utf16).unwrap().delivery.concurrency, 10);
+    let latin_1 = error_message(read(b"# gr\xfc\xdfe\n"));
     assert!(latin_1.contains("line 1 is not UTF-8"), "{latin_1}");
 }

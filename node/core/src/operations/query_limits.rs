@@ -17,26 +17,26 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The tenants that have queries in progress.
 #[derive(Default)]
-pub(super) struct Turns(Mutex<HashMap<TenantId, Weak<Semaphore>>>);
+pub(super) struct TenantQueryLimiter(Mutex<HashMap<TenantId, Weak<Semaphore>>>);
 
-impl Turns {
+impl TenantQueryLimiter {
     /// Waits until the tenant may run another query. The query counts toward the limit until the permit is dropped.
-    pub(super) async fn take(&self, tenant: &TenantId) -> Result<OwnedSemaphorePermit, ApiError> {
-        let permit = timeout(WAIT_MAX, self.of(tenant).acquire_owned()).await;
+    pub(super) async fn acquire(&self, tenant: &TenantId) -> Result<OwnedSemaphorePermit, ApiError> {
+        let permit = timeout(WAIT_MAX, self.semaphore_for(tenant).acquire_owned()).await;
         permit.ok().and_then(Result::ok).ok_or(ApiError::Busy {
-            with: "concurrent queries for this tenant",
+            resource: "concurrent queries for this tenant",
         })
     }
 
-    fn of(&self, tenant: &TenantId) -> Arc<Semaphore> {
+    fn semaphore_for(&self, tenant: &TenantId) -> Arc<Semaphore> {
         let mut tenants = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(turns) = tenants.get(tenant).and_then(Weak::upgrade) {
-            return turns;
+        if let Some(semaphore) = tenants.get(tenant).and_then(Weak::upgrade) {
+            return semaphore;
         }
-        tenants.retain(|_, turns| turns.strong_count() > 0);
-        let turns = Arc::new(Semaphore::new(QUERIES_MAX));
-        tenants.insert(tenant.clone(), Arc::downgrade(&turns));
-        turns
+        tenants.retain(|_, semaphore| semaphore.strong_count() > 0);
+        let semaphore = Arc::new(Semaphore::new(QUERIES_MAX));
+        tenants.insert(tenant.clone(), Arc::downgrade(&semaphore));
+        semaphore
     }
 }
 
@@ -47,11 +47,11 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_tenant_waits_only_for_its_own_queries() {
-        let turns = Turns::default();
+    async fn query_limit_is_per_tenant() {
+        let limiter = TenantQueryLimiter::default();
         let take = |tenant: &str| {
-            turns
-                .take(&tenant.parse().unwrap())
+            limiter
+                .acquire(&tenant.parse().unwrap())
                 .now_or_never()
                 .map(Result::unwrap)
         };

@@ -21,13 +21,13 @@ use tokio::time::Instant;
 
 use crate::convert;
 use crate::grpc::{dead_letters, filter};
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, ObjectType};
-use crate::operations::settings::validator::Validator;
+use crate::operations::settings::validator::FieldValidator;
 
 /// A delivery to send again.
 #[derive(Clone, Debug)]
-struct Chosen {
+struct SelectedDelivery {
     key: DeliveryKey,
     id: DeliveryId,
     /// The destination's id, or an empty string if it is not known.
@@ -36,33 +36,35 @@ struct Chosen {
 
 /// Sends an event to its destinations again, or to one of them.
 pub(in crate::grpc) async fn replay_event(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: ReplayEventRequest,
     actor: Actor,
     deadline: Instant,
 ) -> Result<ReplayEventResponse, ApiError> {
-    let mut validator = Validator::default();
-    let request_id = validator.request_id(request.request_id.clone());
-    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-    let event: Option<EventId> = validator.id("event", &request.event);
+    let mut validator = FieldValidator::default();
+    let request_id = validator.request_id_or_new(request.request_id.clone());
+    let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+    let event: Option<EventId> = validator.parse_id("event", &request.event);
     let (tenant, event) = validator.finish(tenant.zip(event))?;
-    let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
+    let destination: Option<DestinationId> = filter::parse_optional_id("destination", &request.destination)?;
 
-    let mut chosen = of_event(operations, &tenant, event, deadline).await?;
+    let mut selected = find_event_deliveries(operations, &tenant, event, deadline).await?;
     if let Some(destination) = destination {
-        chosen.retain(|one| one.destination == destination.as_str());
-        if chosen.is_empty() {
-            let why = format!("{event} was not routed to {destination}");
-            return Err(ApiError::invalid("destination", why));
+        selected.retain(|delivery| delivery.destination == destination.as_str());
+        if selected.is_empty() {
+            let reason = format!("{event} was not routed to {destination}");
+            return Err(ApiError::invalid("destination", reason));
         }
     }
     let replay = StartReplay {
-        working_key: operations.brought_key(&tenant, event, &request.event_key).await?,
+        working_key: operations
+            .accept_caller_key(&tenant, event, &request.event_key)
+            .await?,
         retransform: request.retransform,
         refilter: request.refilter,
         tenant,
         request_id,
-        deliveries: chosen.iter().map(|one| one.key).collect(),
+        deliveries: selected.iter().map(|delivery| delivery.key).collect(),
         content_hash: convert::content_hash(&ReplayEventRequest {
             request_id: String::new(),
             event_key: Default::default(),
@@ -72,37 +74,37 @@ pub(in crate::grpc) async fn replay_event(
         by_destination: true,
         scope: ReplayScope::Ended,
     };
-    let (answers, token) = operations.start_replay(replay, deadline).await?;
+    let (responses, token) = operations.start_replay(replay, deadline).await?;
     Ok(ReplayEventResponse {
-        results: results(chosen, answers),
+        results: results_to_proto(selected, responses),
         token: token.to_string(),
     })
 }
 
 /// Immediately retries deliveries that are waiting for a retry.
 pub(in crate::grpc) async fn retry(
-    operations: &Operations,
+    operations: &ApiOperations,
     request: RetryDeliveriesRequest,
     actor: Actor,
     deadline: Instant,
 ) -> Result<RetryDeliveriesResponse, ApiError> {
-    let mut validator = Validator::default();
-    let request_id = validator.request_id(request.request_id.clone());
-    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
-    let ids = dead_letters::deliveries(&request.deliveries).map_err(|errors| {
+    let mut validator = FieldValidator::default();
+    let request_id = validator.request_id_or_new(request.request_id.clone());
+    let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
+    let ids = dead_letters::parse_delivery_ids(&request.deliveries).map_err(|errors| {
         errors
             .into_iter()
-            .for_each(|one| validator.reject(&one.field, one.why));
+            .for_each(|error| validator.reject(&error.field, error.reason));
     });
     let (tenant, ids) = validator.finish(tenant.zip(ids.ok()))?;
     let keys = operations.delivery_keys(&tenant, ids.clone(), deadline).await?;
-    let chosen = ids.into_iter().zip(keys).map(|(id, key)| (key, id)).collect();
-    let chosen = with_names(operations, &tenant, chosen, deadline).await?;
+    let selected = ids.into_iter().zip(keys).map(|(id, key)| (key, id)).collect();
+    let selected = query_destination_ids(operations, &tenant, selected, deadline).await?;
 
     let replay = StartReplay {
         tenant,
         request_id,
-        deliveries: chosen.iter().map(|one| one.key).collect(),
+        deliveries: selected.iter().map(|error| error.key).collect(),
         content_hash: convert::content_hash(&RetryDeliveriesRequest {
             request_id: String::new(),
             ..request
@@ -114,21 +116,21 @@ pub(in crate::grpc) async fn retry(
         refilter: false,
         working_key: None,
     };
-    let (answers, token) = operations.start_replay(replay, deadline).await?;
+    let (responses, token) = operations.start_replay(replay, deadline).await?;
     Ok(RetryDeliveriesResponse {
-        results: results(chosen, answers),
+        results: results_to_proto(selected, responses),
         token: token.to_string(),
     })
 }
 
 /// Returns the deliveries of an event. If this node does not have the event, it may not have applied it yet, so the
 /// read is repeated as a linearizable read.
-async fn of_event(
-    operations: &Operations,
+async fn find_event_deliveries(
+    operations: &ApiOperations,
     tenant: &TenantId,
     event: EventId,
     deadline: Instant,
-) -> Result<Vec<Chosen>, ApiError> {
+) -> Result<Vec<SelectedDelivery>, ApiError> {
     let query = move |view: &dyn StoreReader, tenant: &Tenant| {
         if Partition::for_tenant(&tenant.id) != event.partition {
             return Ok(None);
@@ -136,21 +138,21 @@ async fn of_event(
         let Some(keys) = event::find_delivery_keys(view, tenant.number, event)? else {
             return Ok(None);
         };
-        let chosen = (0..).zip(keys).map(|(place, key)| {
+        let selected = (0..).zip(keys).map(|(index, key)| {
             (
                 key,
                 DeliveryId {
                     event,
-                    destination_index: place,
+                    destination_index: index,
                 },
             )
         });
-        named(view, chosen.collect()).map(Some)
+        add_destination_ids(view, selected.collect()).map(Some)
     };
-    let local = operations.query_tenant_by(Freshness::Local, deadline, tenant, query);
+    let local = operations.query_tenant_until(Freshness::Local, deadline, tenant, query);
     let mut found = local.await?.value;
     if found.is_none() {
-        let linearizable = operations.query_tenant_by(Freshness::Linearizable, deadline, tenant, query);
+        let linearizable = operations.query_tenant_until(Freshness::Linearizable, deadline, tenant, query);
         found = linearizable.await?.value;
     }
     found.ok_or_else(|| ApiError::NotFound {
@@ -159,22 +161,25 @@ async fn of_event(
     })
 }
 
-async fn with_names(
-    operations: &Operations,
+async fn query_destination_ids(
+    operations: &ApiOperations,
     tenant: &TenantId,
-    chosen: Vec<(DeliveryKey, DeliveryId)>,
+    selected: Vec<(DeliveryKey, DeliveryId)>,
     deadline: Instant,
-) -> Result<Vec<Chosen>, ApiError> {
-    let query = move |view: &dyn StoreReader, _: &Tenant| named(view, chosen.clone());
-    let found = operations.query_tenant_by(Freshness::Local, deadline, tenant, query);
+) -> Result<Vec<SelectedDelivery>, ApiError> {
+    let query = move |view: &dyn StoreReader, _: &Tenant| add_destination_ids(view, selected.clone());
+    let found = operations.query_tenant_until(Freshness::Local, deadline, tenant, query);
     Ok(found.await?.value)
 }
 
 /// Adds the destination's id to each delivery. Each destination is looked up only once.
-fn named(view: &dyn StoreReader, chosen: Vec<(DeliveryKey, DeliveryId)>) -> Result<Vec<Chosen>, StoreError> {
+fn add_destination_ids(
+    view: &dyn StoreReader,
+    selected: Vec<(DeliveryKey, DeliveryId)>,
+) -> Result<Vec<SelectedDelivery>, StoreError> {
     let mut names: HashMap<DestinationNo, String> = HashMap::new();
-    let mut with_names = Vec::with_capacity(chosen.len());
-    for (key, id) in chosen {
+    let mut with_names = Vec::with_capacity(selected.len());
+    for (key, id) in selected {
         let destination = match names.get(&key.destination) {
             Some(name) => name.clone(),
             None => {
@@ -184,25 +189,25 @@ fn named(view: &dyn StoreReader, chosen: Vec<(DeliveryKey, DeliveryId)>) -> Resu
                 name
             }
         };
-        with_names.push(Chosen { key, id, destination });
+        with_names.push(SelectedDelivery { key, id, destination });
     }
     Ok(with_names)
 }
 
-fn results(chosen: Vec<Chosen>, answers: Vec<ReplayOutcome>) -> Vec<DeliveryResult> {
-    let results = chosen
+fn results_to_proto(selected: Vec<SelectedDelivery>, responses: Vec<ReplayOutcome>) -> Vec<DeliveryResult> {
+    let results = selected
         .into_iter()
-        .zip(answers)
-        .map(|(one, answer)| DeliveryResult {
-            delivery: one.id.to_string(),
-            destination: one.destination,
-            outcome: i32::from(outcome(answer)),
+        .zip(responses)
+        .map(|(delivery, response)| DeliveryResult {
+            delivery: delivery.id.to_string(),
+            destination: delivery.destination,
+            outcome: i32::from(outcome_to_proto(response)),
         });
     results.collect()
 }
 
-fn outcome(answer: ReplayOutcome) -> Outcome {
-    match answer {
+fn outcome_to_proto(response: ReplayOutcome) -> Outcome {
+    match response {
         ReplayOutcome::Started => Outcome::Started,
         ReplayOutcome::Underway => Outcome::Underway,
         // Only a replay of dead letters returns `NotDead`.

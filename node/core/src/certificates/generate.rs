@@ -14,7 +14,7 @@ const NODE_DAYS: u32 = 730;
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A certificate with its key.
-pub struct Pair {
+pub struct CertificateKeyPair {
     /// The certificate.
     pub certificate: String,
     /// The private key.
@@ -22,7 +22,7 @@ pub struct Pair {
 }
 
 /// Generates a certificate authority.
-pub fn authority() -> Result<Pair, Error> {
+pub fn generate_authority() -> Result<CertificateKeyPair, Error> {
     let mut params = CertificateParams::default();
     // The random suffix distinguishes this CA from other CAs that this command generates.
     let name = format!("Pushrail authority {:08x}", rand::random::<u32>());
@@ -30,9 +30,9 @@ pub fn authority() -> Result<Pair, Error> {
     // The CA can sign node certificates, but not intermediate CAs.
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    valid(&mut params, AUTHORITY_DAYS);
+    set_validity(&mut params, AUTHORITY_DAYS);
     let key = KeyPair::generate()?;
-    Ok(Pair {
+    Ok(CertificateKeyPair {
         certificate: params.self_signed(&key)?.pem(),
         key: key.serialize_pem(),
     })
@@ -40,7 +40,11 @@ pub fn authority() -> Result<Pair, Error> {
 
 /// Generates a node's certificate for these host names and addresses. The node can use it both as a TLS server and as a
 /// TLS client.
-pub fn node(authority: &Pair, number: u64, hosts: &[String]) -> Result<Pair, Error> {
+pub fn issue_node_certificate(
+    authority: &CertificateKeyPair,
+    number: u64,
+    hosts: &[String],
+) -> Result<CertificateKeyPair, Error> {
     let issuer = Issuer::from_ca_cert_pem(&authority.certificate, KeyPair::from_pem(&authority.key)?)?;
     let mut params = CertificateParams::new(hosts)?;
     params
@@ -52,15 +56,15 @@ pub fn node(authority: &Pair, number: u64, hosts: &[String]) -> Result<Pair, Err
         ExtendedKeyUsagePurpose::ClientAuth,
     ];
     params.use_authority_key_identifier_extension = true;
-    valid(&mut params, NODE_DAYS);
+    set_validity(&mut params, NODE_DAYS);
     let key = KeyPair::generate()?;
-    Ok(Pair {
+    Ok(CertificateKeyPair {
         certificate: params.signed_by(&key, &issuer)?.pem(),
         key: key.serialize_pem(),
     })
 }
 
-fn valid(params: &mut CertificateParams, days: u32) {
+fn set_validity(params: &mut CertificateParams, days: u32) {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let at = |time: Duration| date_time_ymd(1970, 1, 1) + time;
     // Make the certificate valid from one day ago, because the clocks of other machines may be behind.

@@ -11,23 +11,23 @@ use pushrail_model::ids::NodeId;
 use pushrail_model::shard::ShardId;
 use pushrail_raft::status::DeliveryLoad;
 
-use crate::shards::slots::Swap;
+use crate::shards::slots::ShardSwap;
 
 /// The minimum difference in delivery rate that counts as an overload, in events per second. A node is overloaded if
 /// its rate is twice that of another node and also exceeds it by at least this much.
 const DIFFERENCE_MIN: u32 = 100;
 /// How long a node must be overloaded before shards are swapped. After a swap, this also gives the reported rates time
 /// to adjust.
-const LASTS: Duration = Duration::from_secs(10);
+const OVERLOAD_DURATION_MIN: Duration = Duration::from_secs(10);
 /// If the gap between two checks is longer than this, the overload timer restarts, because it is unknown whether the
 /// overload persisted.
 const GAP_MAX: Duration = Duration::from_secs(2);
 /// How long a shard stays on the node to which it was moved.
-const STAYS: Duration = Duration::from_secs(10 * 60);
+const MOVE_COOLDOWN: Duration = Duration::from_secs(10 * 60);
 
 /// Tracks the overloaded node and the recent swaps on the leader.
 #[derive(Debug, Default)]
-pub(crate) struct Relief {
+pub(crate) struct LoadRebalancer {
     overloaded: Option<(NodeId, Instant)>,
     checked: Option<Instant>,
     moved: BTreeMap<ShardId, Instant>,
@@ -36,27 +36,28 @@ pub(crate) struct Relief {
     expected: BTreeMap<NodeId, (u32, Instant)>,
 }
 
-impl Relief {
+impl LoadRebalancer {
     /// Returns the shards that other balancing must not move: each node's busiest shards, and the shards that were
     /// recently swapped.
-    pub(crate) fn fixed(&self, loads: &BTreeMap<NodeId, DeliveryLoad>) -> BTreeSet<ShardId> {
+    pub(crate) fn pinned_shards(&self, loads: &BTreeMap<NodeId, DeliveryLoad>) -> BTreeSet<ShardId> {
         let busiest = loads.values().flat_map(|load| load.busiest.keys());
         busiest.chain(self.moved.keys()).copied().collect()
     }
 
     /// Returns the swaps to make now. `at` has the node of each shard.
-    pub(crate) fn swaps(
+    pub(crate) fn plan_swaps(
         &mut self,
         at: &BTreeMap<ShardId, NodeId>,
         loads: &BTreeMap<NodeId, DeliveryLoad>,
         now: Instant,
-    ) -> Vec<Swap> {
-        self.moved.retain(|_, at| now.duration_since(*at) < STAYS);
+    ) -> Vec<ShardSwap> {
+        self.moved.retain(|_, at| now.duration_since(*at) < MOVE_COOLDOWN);
         let rates = loads
             .iter()
             .map(|(node, load)| (*node, load.deliveries_per_second));
         let mut rates: BTreeMap<NodeId, u32> = rates.collect();
-        self.expected.retain(|_, (_, at)| now.duration_since(*at) < STAYS);
+        self.expected
+            .retain(|_, (_, at)| now.duration_since(*at) < MOVE_COOLDOWN);
         rates.retain(|node, rate| {
             self.expected
                 .get(node)
@@ -74,22 +75,22 @@ impl Relief {
         else {
             return Vec::new();
         };
-        if lightest(&rates, heavy).is_none() {
+        if least_loaded_target(&rates, heavy).is_none() {
             return Vec::new();
         }
         let since = before
             .filter(|(node, _)| *node == heavy)
             .map_or(now, |(_, since)| since);
-        if now.duration_since(since) < LASTS {
+        if now.duration_since(since) < OVERLOAD_DURATION_MIN {
             self.overloaded = Some((heavy, since));
             return Vec::new();
         }
         let mut swaps = Vec::new();
-        while let Some((light, difference)) = lightest(&rates, heavy) {
-            let fixed = self.fixed(loads);
+        while let Some((light, difference)) = least_loaded_target(&rates, heavy) {
+            let pinned = self.pinned_shards(loads);
             let idle_beside = |busy: ShardId| {
                 let mut shards = at.iter().filter(|(shard, node)| {
-                    shard.partition() == busy.partition() && **node == light && !fixed.contains(shard)
+                    shard.partition() == busy.partition() && **node == light && !pinned.contains(shard)
                 });
                 shards.next().map(|(shard, _)| *shard)
             };
@@ -118,7 +119,7 @@ impl Relief {
 
 /// If the node `heavy` is overloaded, returns the node with the lowest delivery rate and the difference between the two
 /// rates.
-fn lightest(rates: &BTreeMap<NodeId, u32>, heavy: NodeId) -> Option<(NodeId, u32)> {
+fn least_loaded_target(rates: &BTreeMap<NodeId, u32>, heavy: NodeId) -> Option<(NodeId, u32)> {
     let (light, rate) = rates.iter().min_by_key(|(_, rate)| **rate)?;
     let difference = rates.get(&heavy)? - rate;
     (difference >= DIFFERENCE_MIN.max(*rate)).then_some((*light, difference))
@@ -127,8 +128,8 @@ fn lightest(rates: &BTreeMap<NodeId, u32>, heavy: NodeId) -> Option<(NodeId, u32
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::shards::plan::plan;
-    use crate::shards::slots::spread;
+    use crate::shards::plan::plan_moves;
+    use crate::shards::slots::plan_swaps;
 
     const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
@@ -136,12 +137,12 @@ mod tests {
     /// returns whether those shards deliver in a given second. Returns the nodes' rates, sorted, and the number of
     /// times that a busy shard moved.
     fn simulate(rates: &[u32], is_busy: impl Fn(u64) -> bool) -> (Vec<u32>, usize) {
-        let mut at = plan(&NODES.into(), &BTreeMap::new());
-        let of_first = at
+        let mut at = plan_moves(&NODES.into(), &BTreeMap::new());
+        let first_node_shards = at
             .iter()
             .filter(|(_, node)| **node == NODES[0])
             .map(|(shard, _)| *shard);
-        let rates: BTreeMap<ShardId, u32> = of_first.step_by(7).zip(rates.iter().copied()).collect();
+        let rates: BTreeMap<ShardId, u32> = first_node_shards.step_by(7).zip(rates.iter().copied()).collect();
         let load = |at: &BTreeMap<ShardId, NodeId>, node, is_busy: bool| {
             let mut busiest = rates.clone();
             busiest.retain(|shard, _| at[shard] == node && is_busy);
@@ -151,12 +152,12 @@ mod tests {
                 lag: Duration::ZERO,
             }
         };
-        let (mut relief, start, mut count) = (Relief::default(), Instant::now(), 0);
+        let (mut rebalancer, start, mut count) = (LoadRebalancer::default(), Instant::now(), 0);
         for second in 0..3600 {
             let loads = NODES.map(|node| (node, load(&at, node, is_busy(second)))).into();
-            let mut swaps = relief.swaps(&at, &loads, start + Duration::from_secs(second));
+            let mut swaps = rebalancer.plan_swaps(&at, &loads, start + Duration::from_secs(second));
             if second % 300 == 299 && swaps.is_empty() {
-                swaps = spread(&at, &relief.fixed(&loads), 64);
+                swaps = plan_swaps(&at, &rebalancer.pinned_shards(&loads), 64);
             }
             count += swaps
                 .iter()
@@ -165,7 +166,10 @@ mod tests {
                 .count();
             at.extend(swaps.into_iter().flatten());
         }
-        assert!(plan(&NODES.into(), &at).is_empty(), "the counts are still even");
+        assert!(
+            plan_moves(&NODES.into(), &at).is_empty(),
+            "the counts are still even"
+        );
         let mut totals = NODES
             .map(|node| load(&at, node, true).deliveries_per_second)
             .to_vec();
@@ -174,24 +178,24 @@ mod tests {
     }
 
     #[test]
-    fn busy_shards_are_spread_once_and_then_stay() {
+    fn busy_shards_rebalance_only_once() {
         assert_eq!(simulate(&[500; 6], |_| true), (vec![1000; 3], 4));
         assert_eq!(simulate(&[500, 500], |_| true), (vec![0, 500, 500], 1));
         assert_eq!(simulate(&[900, 300, 300], |_| true).0, [300, 300, 900]);
     }
 
     #[test]
-    fn a_single_busy_shard_light_load_and_bursts_move_nothing() {
+    fn ignores_lone_hot_shard_low_load_and_bursts() {
         assert_eq!(simulate(&[5000], |_| true).1, 0);
         assert_eq!(simulate(&[30; 3], |_| true).1, 0);
         assert_eq!(simulate(&[500; 6], |second| second % 20 < 8).1, 0);
     }
 
     #[test]
-    fn a_node_that_does_not_deliver_what_it_got_gets_no_more() {
+    fn stalled_node_gets_no_more_shards() {
         let nodes = [NODES[0], NODES[1]];
-        let mut at = plan(&nodes.into(), &BTreeMap::new());
-        let (mut relief, start) = (Relief::default(), Instant::now());
+        let mut at = plan_moves(&nodes.into(), &BTreeMap::new());
+        let (mut rebalancer, start) = (LoadRebalancer::default(), Instant::now());
 
         let rounds = (0..300).filter(|second| {
             let own = at.iter().filter(|(_, node)| **node == nodes[0]);
@@ -201,7 +205,7 @@ mod tests {
                 lag: Duration::ZERO,
             };
             let loads = [(nodes[0], busy), (nodes[1], DeliveryLoad::default())].into();
-            let swaps = relief.swaps(&at, &loads, start + Duration::from_secs(*second));
+            let swaps = rebalancer.plan_swaps(&at, &loads, start + Duration::from_secs(*second));
             at.extend(swaps.iter().flatten().copied());
             !swaps.is_empty()
         });

@@ -17,14 +17,14 @@ use crate::http;
 
 /// A port for clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Port {
+pub(super) enum ClientPort {
     Grpc,
     Http,
 }
 
-impl Port {
+impl ClientPort {
     /// Returns the port's label in metrics.
-    pub(super) fn kind(self) -> &'static str {
+    pub(super) fn metric_label(self) -> &'static str {
         match self {
             Self::Grpc => "client",
             Self::Http => "http",
@@ -35,13 +35,13 @@ impl Port {
 /// Returns the error response to a plaintext request. If the request uses the protocol that the port serves (gRPC or
 /// HTTP), the response includes this node's id. Other nodes can then check that a new member's addresses lead to that
 /// member, without having to trust its certificate.
-pub(super) fn refuse(request: &Parts, node: NodeId, port: Port) -> Response<String> {
+pub(super) fn reject_plaintext(request: &Parts, node: NodeId, port: ClientPort) -> Response<String> {
     let host = request.headers.get(HOST).and_then(|host| host.to_str().ok());
     let host = request.uri.authority().map(|host| host.as_str()).or(host);
-    let status = status(host.unwrap_or("HOST:PORT"));
+    let status = tls_required_status(host.unwrap_or("HOST:PORT"));
     let (mut response, fitting) = match is_grpc(request) {
-        true => (status.into_http(), Port::Grpc),
-        false => (http::problem_of(&status), Port::Http),
+        true => (status.into_http(), ClientPort::Grpc),
+        false => (http::status_to_response(&status), ClientPort::Http),
     };
     if port == fitting {
         response.headers_mut().insert(NODE_HEADER, node.0.into());
@@ -49,11 +49,11 @@ pub(super) fn refuse(request: &Parts, node: NodeId, port: Port) -> Response<Stri
     response
 }
 
-fn status(host: &str) -> Status {
+fn tls_required_status(host: &str) -> Status {
     let accepted = HashMap::from([(failure::ACCEPTED.to_owned(), Accepted::No.as_str().to_owned())]);
     let details = ErrorDetails::with_error_info(TLS_REQUIRED.name, failure::DOMAIN, accepted);
-    let words = format!("this port requires TLS; use https://{host}");
-    Status::with_error_details(TLS_REQUIRED.code, words, details)
+    let message = format!("this port requires TLS; use https://{host}");
+    Status::with_error_details(TLS_REQUIRED.code, message, details)
 }
 
 #[cfg(test)]
@@ -63,16 +63,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_caller_in_plain_text_is_told_the_address_to_use() {
-        let asked = |content_type: &str| {
+    fn plaintext_rejection_names_https_url() {
+        let send_request = |content_type: &str| {
             let request = Request::get("/v1/tenants")
                 .header(HOST, "events.example.com:7402")
                 .header("content-type", content_type);
-            refuse(&request.body(()).unwrap().into_parts().0, NodeId(2), Port::Grpc)
+            reject_plaintext(
+                &request.body(()).unwrap().into_parts().0,
+                NodeId(2),
+                ClientPort::Grpc,
+            )
         };
 
-        let http = asked("application/json");
-        let grpc = asked("application/grpc");
+        let http = send_request("application/json");
+        let grpc = send_request("application/grpc");
 
         assert_eq!(http.status(), StatusCode::SERVICE_UNAVAILABLE);
         assert!(

@@ -8,18 +8,18 @@ use pushrail_machine::query::due::DueDelivery;
 use pushrail_model::outcome::Observed;
 use pushrail_model::payload::Payload;
 
-use crate::keyring::{Keyring, Locked};
+use crate::keyring::{Keyring, SealError};
 
 /// Whether an event's data is stored as plaintext or encrypted, and with which key.
 #[derive(Clone, Copy)]
-pub(super) enum Sealing<'a> {
+pub(super) enum EventEncryption<'a> {
     Plain,
     Private { key: EventKey, recipients: &'a [String] },
 }
 
-impl<'a> Sealing<'a> {
+impl<'a> EventEncryption<'a> {
     /// Returns the encryption that applies to a delivery's event.
-    pub(super) fn of(keyring: &Keyring, due: &'a DueDelivery) -> Result<Self, Locked> {
+    pub(super) fn for_delivery(keyring: &Keyring, due: &'a DueDelivery) -> Result<Self, SealError> {
         let Some(working_key) = &due.working_key else {
             return Ok(Self::Plain);
         };
@@ -31,15 +31,15 @@ impl<'a> Sealing<'a> {
     }
 
     /// Decompresses or decrypts a stored payload.
-    pub(super) fn open(&self, kept: &Payload) -> Option<Bytes> {
+    pub(super) fn decode_payload(&self, stored: &Payload) -> Option<Bytes> {
         match self {
-            Self::Plain => payload::decompress(kept).ok(),
-            Self::Private { key, .. } => private::open(&kept.bytes, key),
+            Self::Plain => payload::decompress(stored).ok(),
+            Self::Private { key, .. } => private::open(&stored.bytes, key),
         }
     }
 
     /// Compresses or encrypts bytes for storage.
-    pub(super) fn keep(&self, plain: Bytes) -> Option<Payload> {
+    pub(super) fn encode_payload(&self, plain: Bytes) -> Option<Payload> {
         match self {
             Self::Plain => Some(compress(plain)),
             Self::Private { key, recipients } => key.seal(recipients, &plain),
@@ -47,7 +47,7 @@ impl<'a> Sealing<'a> {
     }
 
     /// Encrypts the response excerpt and the error message of a private event, because both may contain its payload.
-    pub(super) fn conceal(&self, observed: &mut Observed) {
+    pub(super) fn encrypt_response(&self, observed: &mut Observed) {
         if matches!(self, Self::Plain) || (observed.excerpt.is_empty() && observed.detail.is_empty()) {
             return;
         }
@@ -57,7 +57,7 @@ impl<'a> Sealing<'a> {
             plain.push(b'\n');
         }
         plain.extend_from_slice(&observed.excerpt);
-        observed.excerpt = self.keep(plain.into()).unwrap_or_default().bytes;
+        observed.excerpt = self.encode_payload(plain.into()).unwrap_or_default().bytes;
         observed.excerpt_sealed = true;
     }
 }

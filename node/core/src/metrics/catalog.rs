@@ -38,7 +38,7 @@ impl MetricType {
 
 /// A metric.
 #[derive(Clone, Copy, Debug)]
-pub struct Metric {
+pub struct MetricSpec {
     /// The metric's name.
     pub name: &'static str,
     /// The metric's type.
@@ -46,25 +46,25 @@ pub struct Metric {
     /// The metric's label names. Each label has a bounded set of values.
     pub labels: &'static [&'static str],
     /// The metric's description.
-    pub what: &'static str,
+    pub description: &'static str,
 }
 
 const fn metric(
     name: &'static str,
     metric_type: MetricType,
     labels: &'static [&'static str],
-    what: &'static str,
-) -> Metric {
-    Metric {
+    description: &'static str,
+) -> MetricSpec {
+    MetricSpec {
         name,
         metric_type,
         labels,
-        what,
+        description,
     }
 }
 
 /// All metrics, in the order of `node/docs/metrics.md`.
-pub const ALL: &[Metric] = &[
+pub const ALL: &[MetricSpec] = &[
     metric(
         DELIVERIES_TOTAL,
         MetricType::Counter,

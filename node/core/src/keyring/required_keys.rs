@@ -7,20 +7,20 @@ use bytes::Bytes;
 use pushrail_machine::query::{self, config, working_keys};
 use pushrail_machine::store::{StoreError, StoreReader};
 
-use super::{Keyring, name_of};
+use super::{Keyring, sealing_key_name};
 
 /// Rows per read.
-const PAGE: usize = 1000;
+const PAGE_ROWS: usize = 1000;
 
 /// Returns the names of the encryption keys in use for stored credentials, the keys of private events and the issuer's
 /// signing keys.
 pub fn needed_keys(view: &dyn StoreReader) -> Result<BTreeSet<String>, StoreError> {
     let mut names = BTreeSet::new();
-    let mut note = |sealed: &Bytes| names.extend(name_of(sealed).map(str::to_owned));
+    let mut note = |sealed: &Bytes| names.extend(sealing_key_name(sealed).map(str::to_owned));
     query::issuer(view)?.keys.iter().for_each(|key| note(&key.sealed));
     let mut after = None;
     loop {
-        let (rows, next) = config::all_destinations(view, after.as_deref(), PAGE)?;
+        let (rows, next) = config::all_destinations(view, after.as_deref(), PAGE_ROWS)?;
         for (_, _, destination) in &rows {
             note(&destination.spec.credential);
             destination
@@ -35,7 +35,7 @@ pub fn needed_keys(view: &dyn StoreReader) -> Result<BTreeSet<String>, StoreErro
     }
     let mut after = None;
     loop {
-        let mut keys = working_keys::list(view, after.as_ref(), PAGE)?;
+        let mut keys = working_keys::list(view, after.as_ref(), PAGE_ROWS)?;
         keys.iter().for_each(|key| note(&key.sealed));
         after = keys.pop();
         if after.is_none() {
@@ -46,7 +46,7 @@ pub fn needed_keys(view: &dyn StoreReader) -> Result<BTreeSet<String>, StoreErro
 
 impl Keyring {
     /// Returns the names in `needed` whose keys are not in the keyring.
-    pub fn missing(&self, needed: &BTreeSet<String>) -> Vec<String> {
+    pub fn missing_keys(&self, needed: &BTreeSet<String>) -> Vec<String> {
         let lacks = |name: &&String| self.keys.iter().all(|key| key.name != **name);
         needed.iter().filter(lacks).cloned().collect()
     }

@@ -10,42 +10,45 @@ use pushrail_model::ids::{LogIndex, TenantId};
 use pushrail_raft::error::ReadError;
 use tokio::time::{Instant, sleep_until};
 
-use crate::operations::Operations;
+use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
 
 /// The maximum number of concurrent long polls on one node. Each long poll reads the state repeatedly. One tenant may
 /// hold at most half of these polls.
-pub(crate) const FOLLOWERS_MAX: usize = 512;
+pub(crate) const LONG_POLLS_MAX: usize = 512;
 /// The minimum time between two reads of a long poll. Every applied entry wakes the poll, even one for another tenant,
 /// so without a minimum the poll would read after every write.
-const LOOK_PAUSE: Duration = Duration::from_millis(50);
+const POLL_INTERVAL_MIN: Duration = Duration::from_millis(50);
 /// The maximum time between polls, so that a call soon notices if this node is stopping or falling behind.
-const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL_MAX: Duration = Duration::from_millis(500);
 /// A node whose state is older than this is considered disconnected from its cluster. The value is one lease period
 /// plus a margin.
 const AGE_MAX: Duration = Duration::from_secs(3);
 
-impl Operations {
+impl ApiOperations {
     /// Reserves a slot for a long poll.
-    pub(crate) fn follower(&self, tenant: &TenantId) -> Result<FairSharePermit, ApiError> {
-        let place = self.inner.followers.try_acquire(tenant.as_str(), 1);
-        place.ok_or(ApiError::Busy {
-            with: "calls waiting for events or attempts (at most 256 for one tenant)",
+    pub(crate) fn reserve_long_poll(&self, tenant: &TenantId) -> Result<FairSharePermit, ApiError> {
+        let permit = self.inner.long_polls.try_acquire(tenant.as_str(), 1);
+        permit.ok_or(ApiError::Busy {
+            resource: "calls waiting for events or attempts (at most 256 for one tenant)",
         })
     }
 
     /// Waits until this node may have applied entries after the log index `seen`, but not past the deadline `until`.
-    /// `looked` is the time at which the caller last read the state.
-    pub(crate) async fn await_more(
+    /// `polled_at` is the time at which the caller last read the state.
+    pub(crate) async fn await_new_entries(
         &self,
         seen: LogIndex,
-        looked: Instant,
+        polled_at: Instant,
         until: Instant,
     ) -> Result<(), ApiError> {
-        sleep_until((looked + LOOK_PAUSE).min(until)).await;
-        let left = until.saturating_duration_since(Instant::now());
+        sleep_until((polled_at + POLL_INTERVAL_MIN).min(until)).await;
+        let remaining = until.saturating_duration_since(Instant::now());
         let next = LogIndex(seen.0.saturating_add(1));
-        let applied = self.replica().await_applied(next, left.min(LOOK_INTERVAL)).await;
+        let applied = self
+            .replica()
+            .await_applied(next, remaining.min(POLL_INTERVAL_MAX))
+            .await;
         match applied {
             _ if self.replica().is_leaving() => Err(ApiError::Stopping),
             Err(error) if !matches!(error, ReadError::Behind { .. }) => Err(error.into()),
@@ -55,11 +58,11 @@ impl Operations {
 }
 
 /// Fails if this node's state is so stale that a long poll should move to another node.
-pub(crate) fn check_age(age: Option<Duration>) -> Result<(), ApiError> {
+pub(crate) fn check_staleness(age: Option<Duration>) -> Result<(), ApiError> {
     match age {
         Some(age) if age <= AGE_MAX => Ok(()),
         Some(_) | None => Err(ApiError::Behind {
-            why: "this node is disconnected from the cluster or is lagging behind; another node may have \
+            reason: "this node is disconnected from the cluster or is lagging behind; another node may have \
                   newer data"
                 .to_owned(),
         }),
