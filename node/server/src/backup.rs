@@ -46,7 +46,7 @@ pub(crate) enum BackupError {
     },
     /// The directory is in use or contains other data.
     #[error("{0}")]
-    Refused(String),
+    UnusableDirectory(String),
     /// The data is damaged or incomplete.
     #[error("{0}")]
     Damaged(String),
@@ -76,7 +76,7 @@ pub(crate) struct Manifest {
     pub(crate) version: u32,
     pub(crate) cluster: String,
     pub(crate) node: u64,
-    pub(crate) state: Summary,
+    pub(crate) state: StateSummary,
     pub(crate) files: Vec<StoredFile>,
 }
 
@@ -90,7 +90,7 @@ pub(crate) struct StoredFile {
 
 /// Describes a copy of the cluster's state: its log position, data format, digest, and the keys that decrypt it.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Summary {
+pub(crate) struct StateSummary {
     pub(crate) term: u64,
     pub(crate) index: u64,
     pub(crate) format: u32,
@@ -100,9 +100,9 @@ pub(crate) struct Summary {
     pub(crate) credential_keys: BTreeSet<String>,
 }
 
-impl Summary {
+impl StateSummary {
     /// Computes the summary of a state. This reads every row, so it also verifies the database's checksums.
-    pub(crate) fn of(view: &StateView) -> Result<Self, StoreError> {
+    pub(crate) fn from_view(view: &StateView) -> Result<Self, StoreError> {
         Ok(Self {
             term: view.token().term,
             index: view.applied().0,
@@ -114,7 +114,7 @@ impl Summary {
     }
 
     /// Formats the names of the keys that a restore needs.
-    pub(crate) fn keys_text(&self) -> String {
+    pub(crate) fn format_key_names(&self) -> String {
         if self.credential_keys.is_empty() {
             return "none".to_owned();
         }
@@ -128,7 +128,7 @@ impl Manifest {
         let manifest: Self = serde_json::from_slice(text)
             .map_err(|error| BackupError::Damaged(format!("{origin} is damaged: {error}")))?;
         if manifest.version > VERSION || manifest.state.format > NEWEST {
-            return Err(BackupError::Refused(format!(
+            return Err(BackupError::UnusableDirectory(format!(
                 "{origin} has version {} and data format {}, but this version of pushrail supports only backups up \
                  to version {VERSION} and data format {NEWEST}",
                 manifest.version, manifest.state.format
@@ -142,7 +142,7 @@ impl Manifest {
     }
 
     /// Checks that the digest of the state `found` matches the digest that was recorded when the backup was taken.
-    pub(crate) fn check(&self, found: &Summary) -> Result<(), BackupError> {
+    pub(crate) fn check_digest(&self, found: &StateSummary) -> Result<(), BackupError> {
         if found.digest == self.state.digest {
             return Ok(());
         }
@@ -153,21 +153,21 @@ impl Manifest {
     }
 }
 
-/// Passes the content of `file` from `reader` to `take`, and then verifies its checksum. `origin` names the file or
+/// Passes the content of `file` from `reader` to `consume`, and then verifies its checksum. `origin` names the file or
 /// object for error messages.
 fn read_checked(
     file: &StoredFile,
     origin: &str,
     reader: impl Read,
-    unreadable: impl Fn(io::Error) -> BackupError,
-    mut take: impl FnMut(&[u8]) -> Result<(), BackupError>,
+    map_read_error: impl Fn(io::Error) -> BackupError,
+    mut consume: impl FnMut(&[u8]) -> Result<(), BackupError>,
 ) -> Result<(), BackupError> {
     let mut reader = BufReader::with_capacity(1 << 20, reader);
     let mut hash = Xxh3::new();
-    while let piece @ [_, ..] = reader.fill_buf().map_err(&unreadable)? {
-        hash.update(piece);
-        take(piece)?;
-        let length = piece.len();
+    while let chunk @ [_, ..] = reader.fill_buf().map_err(&map_read_error)? {
+        hash.update(chunk);
+        consume(chunk)?;
+        let length = chunk.len();
         reader.consume(length);
     }
     let found = format!("{:032x}", hash.digest128());
@@ -187,7 +187,7 @@ fn read_setting(name: &str, path: &Path) -> Result<String, BackupError> {
             "{name} must be the name of a file, not a key"
         )));
     }
-    let invalid = |why: String| BackupError::Invalid(format!("{name} {} {why}", path.display()));
+    let invalid = |reason: String| BackupError::Invalid(format!("{name} {} {reason}", path.display()));
     let text = File::open(path)
         .and_then(|file| io::read_to_string(file.take(SETTING_BYTES_MAX + 1)))
         .map_err(|error| invalid(format!("cannot be read: {error}")))?;
@@ -198,7 +198,7 @@ fn read_setting(name: &str, path: &Path) -> Result<String, BackupError> {
 }
 
 /// Returns a function that adds the path to an I/O error.
-fn at(path: &Path) -> impl Fn(io::Error) -> BackupError {
+fn io_error_at(path: &Path) -> impl Fn(io::Error) -> BackupError {
     move |source| BackupError::Io {
         path: path.to_owned(),
         source,
@@ -222,7 +222,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fuzz_an_accepted_manifest_names_no_file_outside_its_directory() {
+    fn fuzz_manifest_paths_stay_in_directory() {
         let sample = r#"{"version": 1, "cluster": "c", "node": 1,
             "state": {"term": 1, "index": 9, "format": 2, "time": "t", "digest": "d", "credential_keys": ["k"]},
             "files": [{"name": "CURRENT", "bytes": 16, "checksum": "0f"}]}"#;

@@ -39,11 +39,11 @@ Additional exit codes of `pushrail serve`:
 struct Cli {
     /// The command.
     #[command(subcommand)]
-    verb: Verb,
+    verb: RootCommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum RootCommand {
     /// Run a node
     #[command(after_help = "\
 Examples:
@@ -58,39 +58,39 @@ Without --single-node, a new node waits until you run `pushrail cluster init` or
 Examples:
   pushrail sandbox
   pushrail sandbox --keep ./sandbox")]
-    Sandbox(sandbox::Flags),
+    Sandbox(sandbox::SandboxFlags),
     /// Manage the cluster and its members
-    Cluster(Cluster),
+    Cluster(ClusterArgs),
     /// Diagnose a cluster, a stopped node's data directory or a backup, and suggest fixes
     #[command(after_help = "\
 Examples:
   pushrail doctor
   pushrail doctor --data-dir /var/backups/pushrail")]
-    Doctor(Doctor),
+    Doctor(DoctorArgs),
     #[command(flatten)]
     Client(pushrail_cli::ClientCommand),
     /// Publish the events that your application inserts into an outbox table
-    Relay(relay::Noun),
+    Relay(relay::RelayArgs),
     /// Check or print a node's configuration
-    Config(config::Noun),
+    Config(config::ConfigArgs),
     /// Generate a private CA and TLS certificates for the nodes
-    Certs(certs::Certs),
+    Certs(certs::CertsArgs),
     /// Print a shell completion script
-    Completion(completion::Completion),
+    Completion(completion::CompletionArgs),
     /// Write the manual pages
-    Man(man::Man),
+    Man(man::ManArgs),
 }
 
 #[derive(Debug, Args)]
-struct Cluster {
+struct ClusterArgs {
     #[command(flatten)]
     connection: ConnectionArgs,
     #[command(subcommand)]
-    verb: ClusterVerb,
+    verb: ClusterSubcommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum ClusterVerb {
+enum ClusterSubcommand {
     #[command(flatten)]
     Client(cluster::ClusterCommand),
     /// Back up the running cluster to a local directory or to S3, and verify the backup
@@ -101,7 +101,7 @@ Examples:
 
 For S3, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION. For a compatible store, also set
 AWS_ENDPOINT_URL. The backup is verified in TMPDIR before it is uploaded, so TMPDIR needs room for a copy.")]
-    Backup(backup::Backup),
+    Backup(backup::BackupArgs),
     /// Create the first node of a new cluster from a backup or a stopped node's data directory. This command
     /// contacts no node
     #[command(after_help = "\
@@ -115,7 +115,7 @@ Examples:
 }
 
 #[derive(Debug, Args)]
-struct Doctor {
+struct DoctorArgs {
     /// Check this backup or stopped node's data directory instead of the running cluster
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
@@ -137,19 +137,19 @@ pub fn main() -> ExitCode {
     if let Err(error) = profile::apply(std::env::args_os().collect()) {
         return error.report();
     }
-    let matches = in_any_case(Cli::command()).get_matches();
+    let matches = ignore_value_case(Cli::command()).get_matches();
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let outcome = match cli.verb {
-        Verb::Serve(flags) => serve::process::main(&flags, version::build()),
-        Verb::Sandbox(flags) => sandbox::main(&flags),
-        Verb::Cluster(noun) => {
+        RootCommand::Serve(flags) => serve::process::main(&flags, version::build_info()),
+        RootCommand::Sandbox(flags) => sandbox::main(&flags),
+        RootCommand::Cluster(noun) => {
             let connection = match noun.verb {
-                ClusterVerb::Restore(_) => noun.connection.into_offline(),
-                ClusterVerb::Client(_) | ClusterVerb::Backup(_) => noun.connection,
+                ClusterSubcommand::Restore(_) => noun.connection.into_offline(),
+                ClusterSubcommand::Client(_) | ClusterSubcommand::Backup(_) => noun.connection,
             };
             run_client(connection, |session| Box::pin(run_cluster(session, noun.verb)))
         }
-        Verb::Doctor(doctor) => {
+        RootCommand::Doctor(doctor) => {
             let connection = match doctor.data_dir {
                 Some(_) => doctor.connection.into_offline(),
                 None => doctor.connection,
@@ -158,14 +158,14 @@ pub fn main() -> ExitCode {
                 Box::pin(run_doctor(session, doctor.data_dir))
             })
         }
-        Verb::Client(verb) => pushrail_cli::run(verb),
-        Verb::Relay(noun) => run_client(noun.connection, |session| {
+        RootCommand::Client(verb) => pushrail_cli::run(verb),
+        RootCommand::Relay(noun) => run_client(noun.connection, |session| {
             Box::pin(relay::run(session, noun.source))
         }),
-        Verb::Config(noun) => config::run(noun.verb),
-        Verb::Certs(certs) => certs::run(&certs),
-        Verb::Completion(completion) => completion::run(&completion),
-        Verb::Man(man) => man::run(&man),
+        RootCommand::Config(noun) => config::run(noun.verb),
+        RootCommand::Certs(certs) => certs::run(&certs),
+        RootCommand::Completion(completion) => completion::run(&completion),
+        RootCommand::Man(man) => man::run(&man),
     };
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
@@ -174,25 +174,25 @@ pub fn main() -> ExitCode {
 }
 
 /// Makes the values of all multiple-choice arguments case-insensitive, as they are in the HTTP API.
-fn in_any_case(command: Command) -> Command {
+fn ignore_value_case(command: Command) -> Command {
     let command = command.mut_args(|arg| {
         let has_choices = arg.get_action().takes_values() && !arg.get_possible_values().is_empty();
         arg.ignore_case(has_choices)
     });
-    command.mut_subcommands(in_any_case)
+    command.mut_subcommands(ignore_value_case)
 }
 
-async fn run_cluster(session: &mut Session, verb: ClusterVerb) -> Result<(), CliError> {
+async fn run_cluster(session: &mut Session, verb: ClusterSubcommand) -> Result<(), CliError> {
     match verb {
-        ClusterVerb::Client(verb) => cluster::run(session, verb).await,
-        ClusterVerb::Backup(args) => backup::run(session, args).await,
-        ClusterVerb::Restore(args) => restore::run(session, args).await,
+        ClusterSubcommand::Client(verb) => cluster::run(session, verb).await,
+        ClusterSubcommand::Backup(args) => backup::run(session, args).await,
+        ClusterSubcommand::Restore(args) => restore::run(session, args).await,
     }
 }
 
 async fn run_doctor(session: &mut Session, data_dir: Option<PathBuf>) -> Result<(), CliError> {
     let report = match data_dir {
-        Some(dir) => doctor_directory::examine(&dir),
+        Some(dir) => doctor_directory::check_directory(&dir),
         None => doctor::diagnose(&session.client).await?,
     };
     doctor::print_and_check(session, &report)
@@ -207,12 +207,12 @@ mod tests {
     }
 
     #[test]
-    fn the_command_line_holds_together() {
-        in_any_case(Cli::command()).debug_assert();
+    fn cli_definition_is_valid() {
+        ignore_value_case(Cli::command()).debug_assert();
     }
 
     #[test]
-    fn every_documented_verb_is_understood() {
+    fn parses_all_documented_commands() {
         for line in [
             "pushrail serve --node-id 1 --data-dir d --listen 127.0.0.1:7400 --peer-listen 127.0.0.1:7401 \
              --http-listen 127.0.0.1:7402",
@@ -300,14 +300,14 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_verb_is_met_with_the_right_one() {
+    fn mistyped_command_gets_suggestion() {
         let error = parse("pushrail tenants creat acme").unwrap_err().to_string();
 
         assert!(error.contains("'create'"), "{error}");
     }
 
     #[test]
-    fn retry_waits_exclude_the_growing_ones() {
+    fn retry_waits_conflict_with_backoff_flags() {
         let line = "pushrail destinations create --tenant a --url https://e.com --retry-waits 1s --retries 3";
 
         assert!(parse(line).is_err());

@@ -24,40 +24,40 @@ use pushrail_core::telemetry;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
-use crate::relay::database::Database;
-use crate::relay::probes::Probes;
+use crate::relay::database::DatabaseConfig;
+use crate::relay::probes::ProbeServer;
 use crate::relay::rounds::Relay;
-use crate::relay::table::Table;
+use crate::relay::table::TableName;
 
 /// How long the current round may continue after SIGTERM. It is less than the 10 s that Docker waits.
-const STOP_WITHIN: Duration = Duration::from_secs(5);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Args)]
-pub(crate) struct Noun {
+pub(crate) struct RelayArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) source: Source,
+    pub(crate) source: RelaySource,
 }
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum Source {
+pub(crate) enum RelaySource {
     /// Publish the rows of an outbox table in PostgreSQL, and delete them afterwards
     #[command(after_help = "\
 Examples:
   pushrail relay postgres --print-schema
   pushrail relay postgres --database-url-file /etc/pushrail/database-url --http-listen 127.0.0.1:7410")]
-    Postgres(Options),
+    Postgres(RelayOptions),
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct Options {
+pub(crate) struct RelayOptions {
     /// Print the SQL that creates the outbox table, and exit
     #[arg(long)]
     print_schema: bool,
     /// Name of the outbox table, optionally with its schema
-    #[arg(long, value_name = "NAME", default_value = "pushrail_outbox", value_parser = Table::parse)]
-    table: Table,
+    #[arg(long, value_name = "NAME", default_value = "pushrail_outbox", value_parser = TableName::parse)]
+    table: TableName,
     /// File that contains the database's URL, such as postgres://user:password@host/database. You can also set
     /// DATABASE_URL
     #[arg(long, value_name = "FILE")]
@@ -68,16 +68,21 @@ pub(crate) struct Options {
 }
 
 /// Runs the relay until the process receives SIGTERM.
-pub(crate) async fn run(session: &mut Session, source: Source) -> Result<(), CliError> {
-    let Source::Postgres(options) = source;
+pub(crate) async fn run(session: &mut Session, source: RelaySource) -> Result<(), CliError> {
+    let RelaySource::Postgres(options) = source;
     if options.print_schema {
-        return session.write(options.table.sql(include_str!("relay/schema.sql")).as_bytes());
+        return session.write(
+            options
+                .table
+                .render_sql(include_str!("relay/schema.sql"))
+                .as_bytes(),
+        );
     }
-    let database = Database::parse(database_url(&options)?.trim(), |name| std::env::var(name).ok())
-        .map_err(|why| CliError::usage("use the database URL", why))?;
+    let database = DatabaseConfig::parse(database_url(&options)?.trim(), |name| std::env::var(name).ok())
+        .map_err(|reason| CliError::usage("use the database URL", reason))?;
     let mut terminate = signal(SignalKind::terminate())
         .map_err(|error| CliError::new("handle SIGTERM", error.to_string()))?;
-    let probes = Probes::default();
+    let probes = ProbeServer::default();
     if let Some(address) = options.http_listen {
         let served = probes.serve(address).await;
         served.map_err(|error| CliError::new(format!("listen on {address}"), error.to_string()))?;
@@ -97,7 +102,7 @@ pub(crate) async fn run(session: &mut Session, source: Source) -> Result<(), Cli
     let stopped = async {
         terminate.recv().await;
         stop.cancel();
-        tokio::time::sleep(STOP_WITHIN).await;
+        tokio::time::sleep(SHUTDOWN_TIMEOUT).await;
     };
     tokio::select! {
         () = Box::pin(relay.run()) => {}
@@ -107,7 +112,7 @@ pub(crate) async fn run(session: &mut Session, source: Source) -> Result<(), Cli
 }
 
 /// Reads the database's URL. It is never an argument, because every process on the machine can read those.
-fn database_url(options: &Options) -> Result<String, CliError> {
+fn database_url(options: &RelayOptions) -> Result<String, CliError> {
     match &options.database_url_file {
         Some(path) => std::fs::read_to_string(path)
             .map_err(|error| CliError::new(format!("read {}", path.display()), error.to_string())),

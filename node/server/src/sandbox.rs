@@ -25,30 +25,30 @@ use pushrail_model::ids::NodeId;
 use pushrail_raft::supervisor::TaskSupervisor;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::sandbox::directory::{Directory, NODES, NodePorts};
-use crate::sandbox::receiver::Receiver;
+use crate::sandbox::directory::{NODES, NodePorts, SandboxDir};
+use crate::sandbox::receiver::WebhookReceiver;
 use crate::version;
 
 /// How long the sandbox waits on exit for its threads to stop, before it deletes its temporary files.
-const THREADS_LIMIT: Duration = Duration::from_secs(5);
+const THREAD_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The flags of `pushrail sandbox`.
 #[derive(Clone, Debug, clap::Args)]
-pub struct Flags {
+pub struct SandboxFlags {
     /// Store the data in this directory, and reuse it on the next start [default: a temporary directory]
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
     /// The format in which the sandbox prints its addresses
     #[arg(short, long, value_enum, default_value_t)]
-    output: Format,
+    output: SandboxFormat,
     /// The nodes' log level on stderr, such as info, or a filter such as info,openraft=error
-    #[arg(long, value_name = "LEVEL", default_value = "error", value_parser = log_level)]
+    #[arg(long, value_name = "LEVEL", default_value = "error", value_parser = parse_log_level)]
     log_level: String,
 }
 
 /// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-enum Format {
+enum SandboxFormat {
     /// Text, with suggested next steps.
     #[default]
     Table,
@@ -56,7 +56,7 @@ enum Format {
     Json,
 }
 
-fn log_level(text: &str) -> Result<String, String> {
+fn parse_log_level(text: &str) -> Result<String, String> {
     let rule = parsers::log_level();
     (rule.parse)(text).ok_or_else(|| format!("expected {}", rule.allowed))
 }
@@ -75,7 +75,7 @@ pub enum SandboxError {
     },
     /// The directory contains other data.
     #[error("{path} contains other files; use a new or empty directory, or one from an earlier sandbox")]
-    Foreign {
+    ForeignDirectory {
         /// The directory's path.
         path: PathBuf,
     },
@@ -84,7 +84,7 @@ pub enum SandboxError {
     NoPort(#[from] NoFreePortError),
     /// Threads or signal handlers could not be set up.
     #[error("cannot set up threads and signal handlers")]
-    Begin(#[source] io::Error),
+    Runtime(#[source] io::Error),
     /// The receiver did not start.
     #[error("cannot start the receiver (if another sandbox uses this directory, stop it first)")]
     Receiver(#[source] io::Error),
@@ -95,10 +95,10 @@ pub enum SandboxError {
     #[error("cannot start a node")]
     Node(#[from] ServeError),
     /// The cluster, tenant, destination or route could not be created.
-    #[error("cannot {tried}")]
+    #[error("cannot {step}")]
     Setup {
         /// The failed step.
-        tried: &'static str,
+        step: &'static str,
         /// The cause.
         #[source]
         source: Box<pushrail_api::ClientError>,
@@ -109,13 +109,13 @@ pub enum SandboxError {
 }
 
 /// Runs a sandbox until Ctrl-C, and then exits the process.
-pub fn main(flags: &Flags) -> ! {
+pub fn main(flags: &SandboxFlags) -> ! {
     telemetry::start(&LogConfig {
         format: LogFormat::Auto,
         level: flags.log_level.clone(),
     });
     open_files::raise_limit();
-    match catch_unwind(AssertUnwindSafe(|| sandbox(flags))) {
+    match catch_unwind(AssertUnwindSafe(|| run_blocking(flags))) {
         Ok(Ok(())) => exit::flush_and_exit(exit::STOPPED),
         // The sandbox panicked. The panic has already been logged, so only the exit code is set.
         Err(_) => exit::flush_and_exit(exit::INTERNAL),
@@ -126,58 +126,58 @@ pub fn main(flags: &Flags) -> ! {
     }
 }
 
-fn sandbox(flags: &Flags) -> Result<(), SandboxError> {
+fn run_blocking(flags: &SandboxFlags) -> Result<(), SandboxError> {
     let directory = match &flags.keep {
-        Some(path) => Directory::kept(path)?,
-        None => Directory::temporary()?,
+        Some(path) => SandboxDir::open_persistent(path)?,
+        None => SandboxDir::create_temporary()?,
     };
-    let runtime = tokio::runtime::Runtime::new().map_err(SandboxError::Begin)?;
+    let runtime = tokio::runtime::Runtime::new().map_err(SandboxError::Runtime)?;
     let outcome = runtime.block_on(run(&directory, flags.output));
     // Order: the runtime is shut down first, so that no task still writes to the directory while it is deleted.
-    runtime.shutdown_timeout(THREADS_LIMIT);
-    let (path, kept) = (directory.path.clone(), directory.is_kept());
+    runtime.shutdown_timeout(THREAD_SHUTDOWN_TIMEOUT);
+    let (path, kept) = (directory.path.clone(), directory.is_persistent());
     directory.remove_temporary()?;
     outcome?;
-    print_plain(&messages::end(&path, kept));
+    print_plain(&messages::exit_message(&path, kept));
     Ok(())
 }
 
-async fn run(directory: &Directory, output: Format) -> Result<(), SandboxError> {
-    let mut ended = signals()?;
+async fn run(directory: &SandboxDir, output: SandboxFormat) -> Result<(), SandboxError> {
+    let mut shutdown = shutdown_signals()?;
     let started = tokio::select! {
         started = Sandbox::start(directory) => started?,
-        _ = ended.recv() => return Ok(()),
+        _ = shutdown.recv() => return Ok(()),
     };
     let sandbox = started;
     let text = match output {
-        Format::Table => messages::begin(directory, &sandbox.receiver),
-        Format::Json => format!("{}\n", messages::as_json(directory, &sandbox.receiver)),
+        SandboxFormat::Table => messages::startup_message(directory, &sandbox.receiver),
+        SandboxFormat::Json => format!("{}\n", messages::startup_json(directory, &sandbox.receiver)),
     };
     // Ignore write errors, because a script may close the pipe after it has read the first line.
     let mut out = io::stdout().lock();
     drop(out.write_all(text.as_bytes()).and_then(|()| out.flush()));
     drop(out);
     let failed = tokio::select! {
-        why = sandbox.failed() => Some(why),
-        _ = ended.recv() => None,
+        reason = sandbox.wait_for_failure() => Some(reason),
+        _ = shutdown.recv() => None,
     };
     print_plain("stopping\n");
     tokio::select! {
         () = sandbox.stop() => {}
-        _ = ended.recv() => {}
+        _ = shutdown.recv() => {}
     }
-    failed.map_or(Ok(()), |why| Err(SandboxError::Failed(why)))
+    failed.map_or(Ok(()), |reason| Err(SandboxError::Failed(reason)))
 }
 
 /// Returns a channel that receives a message for each SIGINT, SIGTERM or SIGHUP.
-fn signals() -> Result<tokio::sync::mpsc::Receiver<()>, SandboxError> {
+fn shutdown_signals() -> Result<tokio::sync::mpsc::Receiver<()>, SandboxError> {
     let (sender, receiver) = tokio::sync::mpsc::channel(4);
     for kind in [
         SignalKind::interrupt(),
         SignalKind::terminate(),
         SignalKind::hangup(),
     ] {
-        let mut listening = signal(kind).map_err(SandboxError::Begin)?;
+        let mut listening = signal(kind).map_err(SandboxError::Runtime)?;
         let sender = sender.clone();
         tokio::spawn(async move {
             while listening.recv().await.is_some() {
@@ -191,28 +191,28 @@ fn signals() -> Result<tokio::sync::mpsc::Receiver<()>, SandboxError> {
 
 /// The running nodes and receiver of a sandbox.
 struct Sandbox {
-    receiver: Receiver,
+    receiver: WebhookReceiver,
     supervisor: TaskSupervisor,
     nodes: Vec<RunningNode>,
 }
 
 impl Sandbox {
-    async fn start(directory: &Directory) -> Result<Self, SandboxError> {
+    async fn start(directory: &SandboxDir) -> Result<Self, SandboxError> {
         let supervisor = TaskSupervisor::default();
-        let receiver = Receiver::start(loopback(directory.ports.page), &supervisor)
+        let receiver = WebhookReceiver::start(loopback(directory.ports.page), &supervisor)
             .await
             .map_err(SandboxError::Receiver)?;
         let mut nodes = Vec::new();
         for (at, ports) in directory.ports.nodes.iter().enumerate() {
-            let config = config(directory, at + 1, ports)?;
+            let config = node_config(directory, at + 1, ports)?;
             let environment = NodeEnvironment {
-                receiver_page: Some(receiver.page()),
-                build: Some(version::build()),
+                receiver_page: Some(receiver.page_url()),
+                build: Some(version::build_info()),
                 ..NodeEnvironment::default()
             };
             nodes.push(Box::pin(serve::start(config, environment)).await?);
         }
-        setup::all(&directory.ports.nodes, &receiver.hooks()).await?;
+        setup::create_all(&directory.ports.nodes, &receiver.webhook_url()).await?;
         Ok(Self {
             receiver,
             supervisor,
@@ -221,7 +221,7 @@ impl Sandbox {
     }
 
     /// Resolves when a node or the receiver fails.
-    async fn failed(&self) -> String {
+    async fn wait_for_failure(&self) -> String {
         let nodes = self.nodes.iter().map(|node| Box::pin(node.wait_for_failure()));
         tokio::select! {
             (failure, ..) = select_all(nodes) => failure.reason,
@@ -238,7 +238,7 @@ impl Sandbox {
     }
 }
 
-fn config(directory: &Directory, number: usize, ports: &NodePorts) -> Result<Config, SandboxError> {
+fn node_config(directory: &SandboxDir, number: usize, ports: &NodePorts) -> Result<Config, SandboxError> {
     debug_assert!((1..=NODES).contains(&number));
     let node = NodeId(number as u64);
     let mut config = Config::new(node, &directory.data_dir(number))?;

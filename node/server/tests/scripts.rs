@@ -16,7 +16,7 @@ const ORDER: &str = r#"{"total":120,"country":"CH","items":[3,1,2]}"#;
 const LOOP: &str = "(() => { for (;;); })()";
 
 #[tokio::test]
-async fn a_filter_sees_the_event_and_counts_by_truthiness() {
+async fn filter_reads_event_and_uses_truthiness() {
     let scripts = ScriptRunner::with_program(PROGRAM);
 
     for (source, expected) in [
@@ -38,22 +38,22 @@ async fn a_filter_sees_the_event_and_counts_by_truthiness() {
         ),
     ] {
         assert_eq!(
-            filter(&scripts, source, &[ORDER]).await,
+            run_filter(&scripts, source, &[ORDER]).await,
             [Ok(expected)],
             "{source}"
         );
     }
-    assert_eq!(filter(&scripts, "data === 'a,b'", &["a,b"]).await, [Ok(true)]);
+    assert_eq!(run_filter(&scripts, "data === 'a,b'", &["a,b"]).await, [Ok(true)]);
     for source in ["() => false", "Promise.resolve(false)"] {
         assert_failed(
-            &filter(&scripts, source, &[ORDER]).await[0],
+            &run_filter(&scripts, source, &[ORDER]).await[0],
             "a function or a promise",
         );
     }
 }
 
 #[tokio::test]
-async fn a_check_names_the_mistake_and_its_position() {
+async fn check_reports_error_and_position() {
     let scripts = ScriptRunner::with_program(PROGRAM);
 
     for (kind, source, expected) in [
@@ -83,11 +83,11 @@ async fn a_check_names_the_mistake_and_its_position() {
 }
 
 #[tokio::test]
-async fn only_the_short_message_of_an_error_holds_payload_data() {
+async fn payload_data_appears_only_in_error_message() {
     let scripts = ScriptRunner::with_program(PROGRAM);
     let source = "function handler(w) {\n throw new Error(`${w.payload.country}\\né`.repeat(999)) }";
 
-    let result = transform(&scripts, source, ORDER).await;
+    let result = run_transform(&scripts, source, ORDER).await;
 
     let Err(ScriptError::Failed {
         summary: what,
@@ -107,7 +107,7 @@ async fn only_the_short_message_of_an_error_holds_payload_data() {
 }
 
 #[tokio::test]
-async fn a_transform_gives_json_or_text_and_rounds_no_integer() {
+async fn transform_output_preserves_large_integers() {
     let scripts = ScriptRunner::with_program(PROGRAM);
     let (json, text) = ("application/json", "text/plain; charset=utf-8");
     let large = r#"{"n":9007199254740993,"m":[-18446744073709551615,1.5]}"#;
@@ -136,7 +136,7 @@ async fn a_transform_gives_json_or_text_and_rounds_no_integer() {
             ..TransformOutput::default()
         };
         assert_eq!(
-            transform(&scripts, source, payload).await,
+            run_transform(&scripts, source, payload).await,
             Ok(expected),
             "{source}"
         );
@@ -144,7 +144,7 @@ async fn a_transform_gives_json_or_text_and_rounds_no_integer() {
 }
 
 #[tokio::test]
-async fn a_handler_written_for_svix_redirects_rewrites_and_cancels() {
+async fn svix_handler_redirects_rewrites_and_cancels() {
     let scripts = ScriptRunner::with_program(PROGRAM);
     let source = "
         const form = (order) => 'total=' + order.total
@@ -159,8 +159,8 @@ async fn a_handler_written_for_svix_redirects_rewrites_and_cancels() {
             return webhook
         }";
 
-    let sent = transform(&scripts, source, ORDER).await;
-    let cancelled = transform(&scripts, source, "{}").await;
+    let sent = run_transform(&scripts, source, ORDER).await;
+    let cancelled = run_transform(&scripts, source, "{}").await;
 
     let expected = TransformOutput {
         body: "total=120".into(),
@@ -181,7 +181,7 @@ async fn a_handler_written_for_svix_redirects_rewrites_and_cancels() {
 }
 
 #[tokio::test]
-async fn an_unusable_result_is_refused() {
+async fn rejects_invalid_transform_result() {
     let scripts = ScriptRunner::with_program(PROGRAM);
 
     for (source, expected) in [
@@ -200,12 +200,12 @@ async fn an_unusable_result_is_refused() {
             "headers are longer",
         ),
     ] {
-        assert_failed(&transform(&scripts, source, ORDER).await, expected);
+        assert_failed(&run_transform(&scripts, source, ORDER).await, expected);
     }
 }
 
 #[tokio::test]
-async fn a_mebibyte_of_json_passes() {
+async fn handles_one_mebibyte_of_json() {
     let scripts = ScriptRunner::with_program(PROGRAM);
     let payload = format!(
         "[{}9007199254740993]",
@@ -222,7 +222,7 @@ async fn a_mebibyte_of_json_passes() {
     assert_eq!(results, [[Ok(true), Ok(false)]]);
     for source in ["data", "handler = w => w"] {
         assert_eq!(
-            transform(&scripts, source, &payload)
+            run_transform(&scripts, source, &payload)
                 .await
                 .map(|output| output.body == payload),
             Ok(true)
@@ -231,7 +231,7 @@ async fn a_mebibyte_of_json_passes() {
 }
 
 #[tokio::test]
-async fn a_limit_fails_its_event_and_no_neighbour() {
+async fn exceeded_limit_fails_only_its_event() {
     let scripts = ScriptRunner::with_program(PROGRAM);
 
     for (code, expected) in [
@@ -256,13 +256,13 @@ async fn a_limit_fails_its_event_and_no_neighbour() {
         ("const down = () => 1 + down(); down()", "recursed"),
         ("JSON.parse('['.repeat(1e5))", "recursed"),
     ] {
-        let results = filter(
+        let results = run_filter(
             &scripts,
             &format!("data || (() => {{ {code} }})()"),
             &["1", "0", "1"],
         )
         .await;
-        let output = transform(
+        let output = run_transform(
             &scripts,
             &format!("function handler(w) {{ {code}; return w }}"),
             ORDER,
@@ -276,7 +276,7 @@ async fn a_limit_fails_its_event_and_no_neighbour() {
 }
 
 #[tokio::test]
-async fn a_filter_that_always_loops_is_cut_short_and_others_get_their_turns() {
+async fn looping_filter_does_not_starve_others() {
     let scripts = ScriptRunner::with_program(PROGRAM);
     let events = vec![(event(ORDER), vec![LOOP.into(), "true".into()]); 500];
     let mut looping = Box::pin(scripts.run_filters("looper", events));
@@ -284,7 +284,7 @@ async fn a_filter_that_always_loops_is_cut_short_and_others_get_their_turns() {
     tokio::select! {
         biased;
         _ = &mut looping => panic!("the other tenant had to wait"),
-        results = filter(&scripts, "true", &[ORDER]) => assert_eq!(results, [Ok(true)]),
+        results = run_filter(&scripts, "true", &[ORDER]) => assert_eq!(results, [Ok(true)]),
     }
 
     for results in looping.await {
@@ -294,11 +294,11 @@ async fn a_filter_that_always_loops_is_cut_short_and_others_get_their_turns() {
 }
 
 #[tokio::test]
-async fn concurrent_calls_get_their_own_answers_though_some_are_cancelled() {
+async fn cancellation_does_not_mix_up_responses() {
     let scripts = ScriptRunner::with_program(PROGRAM);
     let call = |number: usize| {
         let scripts = scripts.clone();
-        tokio::spawn(async move { transform(&scripts, "data", &number.to_string()).await })
+        tokio::spawn(async move { run_transform(&scripts, "data", &number.to_string()).await })
     };
     let calls: Vec<_> = (0..300).map(call).collect();
 
@@ -314,9 +314,9 @@ async fn concurrent_calls_get_their_own_answers_though_some_are_cancelled() {
 }
 
 #[tokio::test]
-async fn no_event_sees_what_another_left_behind() {
+async fn script_state_is_isolated_between_events() {
     let scripts = ScriptRunner::with_program(PROGRAM);
-    let places = [
+    let locations = [
         "globalThis.left",
         "console.log.left",
         "Object.prototype.left",
@@ -338,7 +338,9 @@ async fn no_event_sees_what_another_left_behind() {
         "(strings => strings)`a`.raw.left",
         "attributes.left",
     ];
-    let mut cases = places.map(|place| (place, format!("{place} = 'mark'"))).to_vec();
+    let mut cases = locations
+        .map(|location| (location, format!("{location} = 'mark'")))
+        .to_vec();
     cases.extend(["var", "let"].map(|word| ("left", format!("(0, eval)(`{word} left = 'mark'`)"))));
     cases.push((
         "escape()",
@@ -363,7 +365,7 @@ async fn no_event_sees_what_another_left_behind() {
         let source =
             format!("(() => {{ try {{ if (data) return {read} === 'mark'; {write} }} catch {{}} }})()");
         assert_eq!(
-            filter(&scripts, &source, &["0", "1"]).await,
+            run_filter(&scripts, &source, &["0", "1"]).await,
             [Ok(false), Ok(false)],
             "{write}"
         );
@@ -383,7 +385,7 @@ async fn no_event_sees_what_another_left_behind() {
 }
 
 #[tokio::test]
-async fn no_filter_changes_what_the_next_one_sees() {
+async fn filter_mutations_do_not_leak() {
     let scripts = ScriptRunner::with_program(PROGRAM);
     let unchanged = "data.items.join() === '3,1,2' && attributes.region === 'eu'";
     let changes = [
@@ -409,14 +411,14 @@ async fn no_filter_changes_what_the_next_one_sees() {
 }
 
 #[tokio::test]
-async fn a_script_cannot_reach_out_and_its_process_is_confined() {
+async fn script_process_is_sandboxed() {
     let scripts = ScriptRunner::with_program(PROGRAM);
     let source =
         "['fetch', 'require', 'process', 'std', 'os', 'setTimeout'].some(name => name in globalThis)";
 
-    assert_eq!(filter(&scripts, source, &[ORDER]).await, [Ok(false)]);
+    assert_eq!(run_filter(&scripts, source, &[ORDER]).await, [Ok(false)]);
 
-    let child = child();
+    let child = latest_child_pid();
     let read = |file| fs::read_to_string(format!("/proc/{}/{file}", child.as_raw_pid())).unwrap_or_default();
     let facts = (read("status") + &read("limits"))
         .split_whitespace()
@@ -434,21 +436,21 @@ async fn a_script_cannot_reach_out_and_its_process_is_confined() {
     assert_eq!(read("environ"), "");
     assert_eq!(getpgid(Some(child)), Ok(child));
     assert!(matches!(
-        transform(&scripts, "import('os')", ORDER).await,
+        run_transform(&scripts, "import('os')", ORDER).await,
         Err(ScriptError::Failed { .. })
     ));
 }
 
 #[tokio::test]
-async fn a_killed_crashed_or_stopped_child_is_replaced_and_fails_no_event() {
+async fn dead_child_is_replaced_without_failing_events() {
     let scripts = ScriptRunner::with_program(PROGRAM);
-    filter(&scripts, "data", &["1"]).await;
+    run_filter(&scripts, "data", &["1"]).await;
 
     for signal in [Signal::KILL, Signal::TERM, Signal::ABORT, Signal::STOP] {
-        kill_process(child(), signal).expect("the child runs");
+        kill_process(latest_child_pid(), signal).expect("the child runs");
 
         assert_eq!(
-            filter(&scripts, "data", &["1", "0"]).await,
+            run_filter(&scripts, "data", &["1", "0"]).await,
             [Ok(true), Ok(false)],
             "{signal:?}"
         );
@@ -456,7 +458,7 @@ async fn a_killed_crashed_or_stopped_child_is_replaced_and_fails_no_event() {
 }
 
 #[test]
-fn a_child_ends_when_the_pipe_from_the_node_closes() {
+fn child_exits_when_pipe_closes() {
     let output = Command::new(PROGRAM)
         .arg(WORKER_ARGUMENT)
         .stdin(Stdio::piped())
@@ -467,10 +469,10 @@ fn a_child_ends_when_the_pipe_from_the_node_closes() {
 }
 
 #[tokio::test]
-async fn a_child_that_cannot_start_is_not_the_fault_of_the_script() {
+async fn spawn_failure_is_not_script_failure() {
     let scripts = ScriptRunner::with_program(format!("{PROGRAM}-missing"));
 
-    let results = filter(&scripts, "true", &[ORDER]).await;
+    let results = run_filter(&scripts, "true", &[ORDER]).await;
 
     assert!(
         matches!(results[..], [Err(ScriptError::Unavailable(_))]),
@@ -478,7 +480,11 @@ async fn a_child_that_cannot_start_is_not_the_fault_of_the_script() {
     );
 }
 
-async fn filter(scripts: &ScriptRunner, source: &str, payloads: &[&str]) -> Vec<Result<bool, ScriptError>> {
+async fn run_filter(
+    scripts: &ScriptRunner,
+    source: &str,
+    payloads: &[&str],
+) -> Vec<Result<bool, ScriptError>> {
     let events = payloads
         .iter()
         .map(|payload| (event(payload), vec![source.into()]))
@@ -486,7 +492,7 @@ async fn filter(scripts: &ScriptRunner, source: &str, payloads: &[&str]) -> Vec<
     scripts.run_filters("acme", events).await.concat()
 }
 
-async fn transform(
+async fn run_transform(
     scripts: &ScriptRunner,
     source: &str,
     payload: &str,
@@ -513,7 +519,7 @@ fn event(payload: &str) -> ScriptEvent {
 }
 
 /// Returns the process id of the child that the current thread started most recently.
-fn child() -> Pid {
+fn latest_child_pid() -> Pid {
     let children = fs::read_to_string("/proc/thread-self/children").expect("the kernel lists children");
     children
         .split_whitespace()

@@ -9,7 +9,9 @@ use std::path::{Path, PathBuf};
 
 use pushrail_raft::directory::inspect::open_state;
 
-use crate::backup::{BackupError, FILES, MANIFEST, Manifest, StoredFile, Summary, at, read_checked};
+use crate::backup::{
+    BackupError, FILES, MANIFEST, Manifest, StateSummary, StoredFile, io_error_at, read_checked,
+};
 
 /// The name of the lock file. The file also marks a directory as a backup before `backup.json` exists. Without this
 /// mark, the directory of an interrupted first backup would look like an unrelated directory, whose files must not be
@@ -26,7 +28,7 @@ pub(crate) struct BackupDir {
 
 impl BackupDir {
     /// Whether a backup was started in `root`.
-    pub(crate) fn is_at(root: &Path) -> bool {
+    pub(crate) fn exists_at(root: &Path) -> bool {
         root.join(MANIFEST).exists() || root.join(LOCK).exists()
     }
 
@@ -34,7 +36,7 @@ impl BackupDir {
     pub(crate) fn open(root: &Path) -> Result<(Self, Manifest), BackupError> {
         let lock = File::open(root.join(LOCK)).ok();
         if let Some(lock) = &lock {
-            locked(root, lock.try_lock_shared())?;
+            check_lock_result(root, lock.try_lock_shared())?;
         }
         let dir = Self {
             root: root.to_owned(),
@@ -46,60 +48,60 @@ impl BackupDir {
                 root.display()
             ))
         };
-        let manifest = dir.manifest()?.ok_or_else(unfinished)?;
+        let manifest = dir.read_manifest()?.ok_or_else(unfinished)?;
         Ok((dir, manifest))
     }
 
     /// Opens and locks a directory for a new backup of `cluster`. The directory must be new, be empty, or contain an
     /// earlier backup of the same cluster.
     pub(crate) fn create(root: &Path, cluster: &str) -> Result<Self, BackupError> {
-        let refused = |holds: String| {
-            BackupError::Refused(format!(
-                "{} contains {holds}; use an empty directory",
+        let rejected = |contents: String| {
+            BackupError::UnusableDirectory(format!(
+                "{} contains {contents}; use an empty directory",
                 root.display()
             ))
         };
         // The backup contains payloads, so only its owner may read it.
-        let make = |path: &Path| {
+        let create_dir = |path: &Path| {
             DirBuilder::new()
                 .recursive(true)
                 .mode(0o700)
                 .create(path)
-                .map_err(at(path))
+                .map_err(io_error_at(path))
         };
-        make(root)?;
-        if !Self::is_at(root)
-            && let Some(name) = names(root)?.iter().find(|name| *name != "lost+found")
+        create_dir(root)?;
+        if !Self::exists_at(root)
+            && let Some(name) = list_file_names(root)?.iter().find(|name| *name != "lost+found")
         {
-            return Err(refused(format!("`{name}` and is not a backup")));
+            return Err(rejected(format!("`{name}` and is not a backup")));
         }
-        let lock = File::create(root.join(LOCK)).map_err(at(root))?;
-        locked(root, lock.try_lock())?;
+        let lock = File::create(root.join(LOCK)).map_err(io_error_at(root))?;
+        check_lock_result(root, lock.try_lock())?;
         let dir = Self {
             root: root.to_owned(),
             _lock: Some(lock),
         };
-        let earlier = dir.manifest();
-        if let Err(BackupError::Damaged(why)) = earlier {
+        let earlier = dir.read_manifest();
+        if let Err(BackupError::Damaged(reason)) = earlier {
             // A damaged manifest may belong to another cluster's backup, so do not replace it automatically.
             return Err(BackupError::Damaged(format!(
-                "{why}; delete {MANIFEST} or use an empty directory"
+                "{reason}; delete {MANIFEST} or use an empty directory"
             )));
         }
         if let Some(earlier) = earlier?.filter(|earlier| earlier.cluster != cluster) {
-            return Err(refused(format!(
+            return Err(rejected(format!(
                 "a backup of cluster {}, but this is cluster {cluster}",
                 earlier.cluster
             )));
         }
-        make(&root.join(FILES))?;
+        create_dir(&root.join(FILES))?;
         Ok(dir)
     }
 
     /// Lists the files that earlier backups have stored in this directory, including backups that were interrupted.
-    pub(super) fn stored(&self) -> Result<Vec<StoredFile>, BackupError> {
+    pub(super) fn list_stored_files(&self) -> Result<Vec<StoredFile>, BackupError> {
         let dir = self.root.join(FILES);
-        let files = names(&dir)?.into_iter().filter_map(|stored| {
+        let files = list_file_names(&dir)?.into_iter().filter_map(|stored| {
             let (name, checksum) = stored.rsplit_once('.')?;
             let bytes = fs::metadata(dir.join(&stored)).ok()?.len();
             Some(StoredFile {
@@ -117,41 +119,42 @@ impl BackupDir {
             .join(format!("{}.{}", file.name, file.checksum))
     }
 
-    pub(super) fn partial(&self) -> PathBuf {
+    pub(super) fn partial_path(&self) -> PathBuf {
         self.root.join(FILES).join(PARTIAL)
     }
 
     /// Opens these files as a database, reads every row to verify it, and returns the state's summary.
-    pub(crate) fn read_through(&self, files: &[StoredFile]) -> Result<Summary, BackupError> {
-        let links = tempfile::tempdir()
-            .map_err(|error| BackupError::Refused(format!("TMPDIR must be a writable directory: {error}")))?;
+    pub(crate) fn scan_and_summarize(&self, files: &[StoredFile]) -> Result<StateSummary, BackupError> {
+        let links = tempfile::tempdir().map_err(|error| {
+            BackupError::UnusableDirectory(format!("TMPDIR must be a writable directory: {error}"))
+        })?;
         for file in files {
             let path = self.path(file);
             let link = |target| symlink(target, links.path().join(&file.name));
-            path.canonicalize().and_then(link).map_err(at(&path))?;
+            path.canonicalize().and_then(link).map_err(io_error_at(&path))?;
         }
         let view = open_state(links.path())?;
-        Ok(Summary::of(&view)?)
+        Ok(StateSummary::from_view(&view)?)
     }
 
     /// Writes `manifest`, and deletes all files that it does not list.
     pub(crate) fn commit(&self, manifest: &Manifest) -> Result<(), BackupError> {
         let (files, path) = (self.root.join(FILES), self.root.join(MANIFEST));
         let write = || {
-            let mut file = File::create(self.partial())?;
+            let mut file = File::create(self.partial_path())?;
             writeln!(file, "{}", serde_json::to_string_pretty(manifest)?)?;
             file.sync_all()?;
             // Order: sync the `files` directory before replacing the manifest, and sync the manifest before deleting
             // anything. Otherwise a crash could leave a manifest that lists missing files.
             File::open(&files)?.sync_all()?;
-            fs::rename(self.partial(), &path)?;
+            fs::rename(self.partial_path(), &path)?;
             File::open(&self.root)?.sync_all()
         };
-        write().map_err(at(&path))?;
+        write().map_err(io_error_at(&path))?;
         let needed: BTreeSet<PathBuf> = manifest.files.iter().map(|file| self.path(file)).collect();
-        let all = self.stored()?.into_iter().map(|file| self.path(&file));
+        let all = self.list_stored_files()?.into_iter().map(|file| self.path(&file));
         all.filter(|path| !needed.contains(path))
-            .try_for_each(|path| fs::remove_file(&path).map_err(at(&path)))
+            .try_for_each(|path| fs::remove_file(&path).map_err(io_error_at(&path)))
     }
 
     /// Verifies the backup: checks each file's checksum, reads every row, and compares the state's digest with the
@@ -160,54 +163,54 @@ impl BackupDir {
         for file in &manifest.files {
             self.read(file, |_| Ok(()))?;
         }
-        manifest.check(&self.read_through(&manifest.files)?)
+        manifest.check_digest(&self.scan_and_summarize(&manifest.files)?)
     }
 
     /// Copies the files into the new directory `target`, and verifies their checksums.
     pub(crate) fn copy_to(&self, manifest: &Manifest, target: &Path) -> Result<(), BackupError> {
-        fs::create_dir(target).map_err(at(target))?;
+        fs::create_dir(target).map_err(io_error_at(target))?;
         for file in &manifest.files {
             let path = target.join(&file.name);
-            let mut copy = File::create(&path).map_err(at(&path))?;
-            self.read(file, |piece| copy.write_all(piece).map_err(at(&path)))?;
-            copy.sync_all().map_err(at(&path))?;
+            let mut copy = File::create(&path).map_err(io_error_at(&path))?;
+            self.read(file, |chunk| copy.write_all(chunk).map_err(io_error_at(&path)))?;
+            copy.sync_all().map_err(io_error_at(&path))?;
         }
         File::open(target)
             .and_then(|dir| dir.sync_all())
-            .map_err(at(target))
+            .map_err(io_error_at(target))
     }
 
     fn read(
         &self,
         file: &StoredFile,
-        take: impl FnMut(&[u8]) -> Result<(), BackupError>,
+        consume: impl FnMut(&[u8]) -> Result<(), BackupError>,
     ) -> Result<(), BackupError> {
         let path = self.path(file);
-        let reader = File::open(&path).map_err(at(&path))?;
-        read_checked(file, &path.to_string_lossy(), reader, at(&path), take)
+        let reader = File::open(&path).map_err(io_error_at(&path))?;
+        read_checked(file, &path.to_string_lossy(), reader, io_error_at(&path), consume)
     }
 
-    fn manifest(&self) -> Result<Option<Manifest>, BackupError> {
+    fn read_manifest(&self) -> Result<Option<Manifest>, BackupError> {
         let path = self.root.join(MANIFEST);
         let text = match fs::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            read => read.map_err(at(&path))?,
+            read => read.map_err(io_error_at(&path))?,
         };
         Manifest::parse(&text, &path.to_string_lossy()).map(Some)
     }
 }
 
-fn locked(root: &Path, tried: Result<(), TryLockError>) -> Result<(), BackupError> {
-    tried.map_err(|error| match error {
+fn check_lock_result(root: &Path, lock_result: Result<(), TryLockError>) -> Result<(), BackupError> {
+    lock_result.map_err(|error| match error {
         TryLockError::WouldBlock => {
-            BackupError::Refused(format!("another process is using {}", root.display()))
+            BackupError::UnusableDirectory(format!("another process is using {}", root.display()))
         }
-        TryLockError::Error(error) => at(root)(error),
+        TryLockError::Error(error) => io_error_at(root)(error),
     })
 }
 
-fn names(dir: &Path) -> Result<Vec<String>, BackupError> {
-    let entries = fs::read_dir(dir).map_err(at(dir))?;
+fn list_file_names(dir: &Path) -> Result<Vec<String>, BackupError> {
+    let entries = fs::read_dir(dir).map_err(io_error_at(dir))?;
     let names = entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
-    names.collect::<io::Result<_>>().map_err(at(dir))
+    names.collect::<io::Result<_>>().map_err(io_error_at(dir))
 }

@@ -24,13 +24,13 @@ pub(crate) struct Identities(Vec<x25519::Identity>);
 
 impl Recipients {
     /// Combines the recipients from the command line and from a file. Returns `None` if neither is given.
-    pub(crate) fn load(given: &[String], file: Option<&Path>) -> Result<Option<Self>, BackupError> {
-        let mut all = given.to_vec();
+    pub(crate) fn load(inline: &[String], file: Option<&Path>) -> Result<Option<Self>, BackupError> {
+        let mut all = inline.to_vec();
         if let Some(path) = file {
             let text = read_setting("--recipients-file", path)?;
             all.extend(key_lines(&text).map(str::to_owned));
             // An empty file must not turn encryption off.
-            if all.len() == given.len() {
+            if all.len() == inline.len() {
                 return Err(BackupError::Invalid(format!(
                     "--recipients-file {} contains no recipient; expected lines that start with `age1`",
                     path.display()
@@ -38,13 +38,13 @@ impl Recipients {
             }
         }
         let valid = private::recipients(&all)
-            .map_err(|why| BackupError::Invalid(format!("invalid recipient: {why}")))?;
+            .map_err(|reason| BackupError::Invalid(format!("invalid recipient: {reason}")))?;
         let parsed = valid.iter().map(|text| text.parse().expect("it was validated"));
         Ok((!valid.is_empty()).then(|| Self(parsed.collect())))
     }
 
     pub(super) fn encrypt(&self, mut plain: impl Read, encrypted: impl Write) -> io::Result<()> {
-        let recipients = self.0.iter().map(|one| one as &dyn Recipient);
+        let recipients = self.0.iter().map(|recipient| recipient as &dyn Recipient);
         let encryptor = Encryptor::with_recipients(recipients).map_err(io::Error::other)?;
         let mut writer = encryptor.wrap_output(encrypted)?;
         io::copy(&mut plain, &mut writer)?;
@@ -85,7 +85,7 @@ impl Identities {
         if !lines.any(|line| line.starts_with(b"---") && line.ends_with(b"\n")) {
             return Err(DecryptError::InvalidHeader);
         }
-        Decryptor::new_buffered(encrypted)?.decrypt(self.0.iter().map(|one| one as &dyn Identity))
+        Decryptor::new_buffered(encrypted)?.decrypt(self.0.iter().map(|identity| identity as &dyn Identity))
     }
 }
 
@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fuzz_an_altered_object_never_decrypts_to_other_content() {
+    fn fuzz_tampering_never_changes_plaintext() {
         let identity = x25519::Identity::generate();
         let mut sample = Vec::new();
         let recipients = Recipients(vec![identity.to_public()]);

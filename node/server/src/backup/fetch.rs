@@ -11,30 +11,30 @@ use pushrail_api::v1::{BackupFile, ReadBackupRequest, ReadBackupResponse, StartB
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::backup::directory::BackupDir;
-use crate::backup::{BackupError, StoredFile, at, check_name};
+use crate::backup::{BackupError, StoredFile, check_name, io_error_at};
 
 /// Downloads all files into `dir`. Returns them, and the number of bytes that the node sent.
-pub(crate) async fn fetch(
+pub(crate) async fn fetch_files(
     client: &Client,
     started: &StartBackupResponse,
     dir: &BackupDir,
 ) -> Result<(Vec<StoredFile>, u64), BackupError> {
-    let mut fetcher = Fetcher {
+    let mut fetcher = BackupFetcher {
         client,
         backup: &started.backup,
         dir,
-        earlier: dir.stored()?,
+        earlier: dir.list_stored_files()?,
         fetched_bytes: 0,
     };
     let mut files = Vec::new();
     for file in &started.files {
         check_name(&file.name)?;
-        files.push(fetcher.file(file).await?);
+        files.push(fetcher.fetch_file(file).await?);
     }
     Ok((files, fetcher.fetched_bytes))
 }
 
-struct Fetcher<'a> {
+struct BackupFetcher<'a> {
     client: &'a Client,
     backup: &'a str,
     dir: &'a BackupDir,
@@ -42,11 +42,11 @@ struct Fetcher<'a> {
     fetched_bytes: u64,
 }
 
-impl Fetcher<'_> {
-    async fn file(&mut self, file: &BackupFile) -> Result<StoredFile, BackupError> {
-        let alike = |stored: &StoredFile| stored.name == file.name && stored.bytes == file.bytes;
-        while let Some(place) = self.earlier.iter().position(alike) {
-            let stored = self.earlier.swap_remove(place);
+impl BackupFetcher<'_> {
+    async fn fetch_file(&mut self, file: &BackupFile) -> Result<StoredFile, BackupError> {
+        let is_same_file = |stored: &StoredFile| stored.name == file.name && stored.bytes == file.bytes;
+        while let Some(index) = self.earlier.iter().position(is_same_file) {
+            let stored = self.earlier.swap_remove(index);
             if self.is_unchanged(&stored).await? {
                 return Ok(stored);
             }
@@ -56,17 +56,17 @@ impl Fetcher<'_> {
 
     async fn is_unchanged(&mut self, stored: &StoredFile) -> Result<bool, BackupError> {
         let path = self.dir.path(stored);
-        let local = File::open(&path).map_err(at(&path))?;
+        let local = File::open(&path).map_err(io_error_at(&path))?;
         let (mut hash, mut piece) = (Xxh3::new(), Vec::new());
-        for offset in offsets(stored.bytes) {
+        for offset in piece_offsets(stored.bytes) {
             piece.clear();
             (&local)
                 .take(PIECE_BYTES)
                 .read_to_end(&mut piece)
-                .map_err(at(&path))?;
+                .map_err(io_error_at(&path))?;
             hash.update(&piece);
             let known = checksum(&piece);
-            if self.piece(&stored.name, offset, &known).await?.checksum != known {
+            if self.fetch_piece(&stored.name, offset, &known).await?.checksum != known {
                 return Ok(false);
             }
         }
@@ -74,11 +74,11 @@ impl Fetcher<'_> {
     }
 
     async fn download(&mut self, file: &BackupFile) -> Result<StoredFile, BackupError> {
-        let partial = self.dir.partial();
-        let mut local = File::create(&partial).map_err(at(&partial))?;
+        let partial = self.dir.partial_path();
+        let mut local = File::create(&partial).map_err(io_error_at(&partial))?;
         let mut hash = Xxh3::new();
-        for offset in offsets(file.bytes) {
-            let piece = self.piece(&file.name, offset, "").await?;
+        for offset in piece_offsets(file.bytes) {
+            let piece = self.fetch_piece(&file.name, offset, "").await?;
             if piece.data.len() as u64 != PIECE_BYTES.min(file.bytes - offset)
                 || checksum(&piece.data) != piece.checksum
             {
@@ -88,19 +88,19 @@ impl Fetcher<'_> {
                 )));
             }
             hash.update(&piece.data);
-            local.write_all(&piece.data).map_err(at(&partial))?;
+            local.write_all(&piece.data).map_err(io_error_at(&partial))?;
         }
-        local.sync_all().map_err(at(&partial))?;
+        local.sync_all().map_err(io_error_at(&partial))?;
         let stored = StoredFile {
             name: file.name.clone(),
             bytes: file.bytes,
             checksum: format!("{:032x}", hash.digest128()),
         };
-        fs::rename(&partial, self.dir.path(&stored)).map_err(at(&partial))?;
+        fs::rename(&partial, self.dir.path(&stored)).map_err(io_error_at(&partial))?;
         Ok(stored)
     }
 
-    async fn piece(
+    async fn fetch_piece(
         &mut self,
         file: &str,
         offset: u64,
@@ -122,6 +122,6 @@ impl Fetcher<'_> {
     }
 }
 
-fn offsets(bytes: u64) -> impl Iterator<Item = u64> {
+fn piece_offsets(bytes: u64) -> impl Iterator<Item = u64> {
     (0..bytes.div_ceil(PIECE_BYTES)).map(|piece| piece * PIECE_BYTES)
 }

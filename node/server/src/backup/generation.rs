@@ -12,7 +12,7 @@ use std::str::FromStr;
 use crate::backup::{BackupError, FILES, MANIFEST};
 
 /// The suffix of every encrypted object.
-pub(super) const ENCRYPTED: &str = ".age";
+pub(super) const ENCRYPTED_SUFFIX: &str = ".age";
 /// An incomplete generation is abandoned if nothing was added to it for this long. Until then, another process may
 /// still be uploading it.
 const ABANDONED_SECONDS: i64 = 24 * 60 * 60;
@@ -48,25 +48,27 @@ pub(super) enum ObjectKind {
     File,
 }
 
-/// Chooses the generation to restore: `wanted`, or else the newest complete one. `all` is sorted, oldest first.
-pub(crate) fn choose<'a>(
+/// Chooses the generation to restore: `requested`, or else the newest complete one. `all` is sorted, oldest first.
+pub(crate) fn choose_generation<'a>(
     all: &'a [Generation],
-    wanted: Option<&GenerationId>,
+    requested: Option<&GenerationId>,
 ) -> Result<&'a Generation, BackupError> {
-    let mut complete = all.iter().rev().filter(|one| one.is_complete);
-    if let Some(wanted) = wanted {
-        return complete.find(|one| one.id == *wanted).ok_or_else(|| {
-            BackupError::Missing(format!(
-                "there is no complete generation {wanted}; list the generations with --list"
-            ))
-        });
+    let mut complete = all.iter().rev().filter(|generation| generation.is_complete);
+    if let Some(requested) = requested {
+        return complete
+            .find(|generation| generation.id == *requested)
+            .ok_or_else(|| {
+                BackupError::Missing(format!(
+                    "there is no complete generation {requested}; list the generations with --list"
+                ))
+            });
     }
     let newest = complete.next().ok_or_else(|| {
         BackupError::Missing("there is no complete backup; check the bucket and the prefix".to_owned())
     })?;
     // The newest backup may belong to a drill, or to an empty cluster that was formed by mistake after a disaster.
     if complete.any(|other| other.id.cluster != newest.id.cluster) {
-        return Err(BackupError::Refused(
+        return Err(BackupError::UnusableDirectory(
             "there are backups of more than one cluster; list them with --list, and choose one with --generation"
                 .to_owned(),
         ));
@@ -77,8 +79,8 @@ pub(crate) fn choose<'a>(
 /// Checks that an unencrypted backup may follow these generations, which are sorted, oldest first. After an encrypted
 /// one, the recipients were probably forgotten.
 pub(crate) fn check_unencrypted(all: &[Generation]) -> Result<(), BackupError> {
-    match all.iter().rfind(|one| one.is_complete) {
-        Some(newest) if newest.is_encrypted => Err(BackupError::Refused(format!(
+    match all.iter().rfind(|generation| generation.is_complete) {
+        Some(newest) if newest.is_encrypted => Err(BackupError::UnusableDirectory(format!(
             "the newest generation, {}, is encrypted; set --recipient or --recipients-file, or use another prefix \
              for unencrypted backups",
             newest.id
@@ -89,23 +91,37 @@ pub(crate) fn check_unencrypted(all: &[Generation]) -> Result<(), BackupError> {
 
 /// Returns the generations to delete now that `own` is complete. `all` is sorted, oldest first. The result never
 /// includes `own`, which is the only generation known to be good, or a generation of another cluster.
-pub(super) fn obsolete<'a>(all: &'a [Generation], own: &GenerationId, keep: usize) -> Vec<&'a GenerationId> {
-    let Some(now) = all.iter().find(|one| one.id == *own && one.is_complete) else {
+pub(super) fn obsolete_generations<'a>(
+    all: &'a [Generation],
+    own: &GenerationId,
+    keep: usize,
+) -> Vec<&'a GenerationId> {
+    let Some(now) = all
+        .iter()
+        .find(|generation| generation.id == *own && generation.is_complete)
+    else {
         return Vec::new();
     };
-    let newest_first = || all.iter().rev().filter(|one| one.id.cluster == own.cluster);
-    let expired = newest_first().filter(|one| one.is_complete).skip(keep);
-    let abandoned = newest_first().filter(|one| {
-        !one.is_complete && now.written_unix_seconds - one.written_unix_seconds > ABANDONED_SECONDS
+    let newest_first = || {
+        all.iter()
+            .rev()
+            .filter(|generation| generation.id.cluster == own.cluster)
+    };
+    let expired = newest_first()
+        .filter(|generation| generation.is_complete)
+        .skip(keep);
+    let abandoned = newest_first().filter(|generation| {
+        !generation.is_complete
+            && now.written_unix_seconds - generation.written_unix_seconds > ABANDONED_SECONDS
     });
-    let ids = expired.chain(abandoned).map(|one| &one.id);
+    let ids = expired.chain(abandoned).map(|generation| &generation.id);
     ids.filter(|id| *id != own).collect()
 }
 
 /// Parses an object's key, relative to the folder of all generations. Returns `None` if no backup writes such a key.
 pub(super) fn parse_key(key: &str) -> Option<(GenerationId, ObjectKind)> {
     let (id, name) = key.split_once('/')?;
-    let name = name.strip_suffix(ENCRYPTED).unwrap_or(name);
+    let name = name.strip_suffix(ENCRYPTED_SUFFIX).unwrap_or(name);
     let kind = if name == MANIFEST {
         ObjectKind::Manifest
     } else {
@@ -117,8 +133,8 @@ pub(super) fn parse_key(key: &str) -> Option<(GenerationId, ObjectKind)> {
 
 impl GenerationId {
     /// Returns a new ID that is greater than those of all `earlier` generations.
-    pub(crate) fn after(earlier: &[Generation], cluster: &str) -> Self {
-        let last = earlier.iter().map(|one| one.id.number).max();
+    pub(crate) fn next_after(earlier: &[Generation], cluster: &str) -> Self {
+        let last = earlier.iter().map(|generation| generation.id.number).max();
         Self {
             number: last.unwrap_or_default().saturating_add(1),
             time: jiff::Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string(),

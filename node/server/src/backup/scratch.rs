@@ -9,23 +9,24 @@ use std::path::{Path, PathBuf};
 use pushrail_cli::format::disk_bytes;
 use tempfile::TempDir;
 
-use crate::backup::{BackupError, at};
+use crate::backup::{BackupError, io_error_at};
 
 const PREFIX: &str = ".pushrail-upload-";
 const COPY: &str = "copy";
 
 /// A locked directory in `TMPDIR`, which is deleted when this value is dropped.
-pub(crate) struct Scratch {
+pub(crate) struct ScratchDir {
     dir: TempDir,
     _lock: File,
 }
 
-impl Scratch {
+impl ScratchDir {
     /// Creates the directory, if its file system has room for `bytes`.
     pub(crate) fn create(bytes: u64) -> Result<Self, BackupError> {
         let parent = std::env::temp_dir();
-        let unusable =
-            |error: io::Error| BackupError::Refused(format!("TMPDIR must be a writable directory: {error}"));
+        let unusable = |error: io::Error| {
+            BackupError::UnusableDirectory(format!("TMPDIR must be a writable directory: {error}"))
+        };
         for entry in fs::read_dir(&parent).map_err(unusable)?.flatten() {
             if entry.file_name().to_string_lossy().starts_with(PREFIX) {
                 remove_if_abandoned(&entry.path()).ok();
@@ -34,7 +35,7 @@ impl Scratch {
         let space = rustix::fs::statvfs(&parent).map_err(|error| unusable(error.into()))?;
         let free_bytes = space.f_bavail.saturating_mul(space.f_frsize);
         if free_bytes < bytes {
-            return Err(BackupError::Refused(format!(
+            return Err(BackupError::UnusableDirectory(format!(
                 "the backup needs {} of temporary space, but {} has {} free; set TMPDIR to a directory on a larger \
                  disk",
                 disk_bytes(bytes),
@@ -47,8 +48,8 @@ impl Scratch {
             .permissions(Permissions::from_mode(0o700))
             .tempdir_in(&parent)
             .map_err(unusable)?;
-        let lock = File::open(dir.path()).map_err(at(dir.path()))?;
-        lock.lock().map_err(at(dir.path()))?;
+        let lock = File::open(dir.path()).map_err(io_error_at(dir.path()))?;
+        lock.lock().map_err(io_error_at(dir.path()))?;
         Ok(Self { dir, _lock: lock })
     }
 

@@ -9,13 +9,13 @@ use pushrail_raft::faulty::{self, InjectedBug};
 use pushrail_server::commands;
 
 fn main() -> ExitCode {
-    let wanted = std::env::var("FAULTY").unwrap_or_default();
-    let Some((_, bug)) = InjectedBug::ALL.into_iter().find(|(name, _)| *name == wanted) else {
+    let bug_name = std::env::var("FAULTY").unwrap_or_default();
+    let Some((_, bug)) = InjectedBug::ALL.into_iter().find(|(name, _)| *name == bug_name) else {
         let names = InjectedBug::ALL.map(|(name, _)| name).join(", ");
         // Ignore write errors, because the exit code reports the failure even if stderr is closed.
         drop(writeln!(
             std::io::stderr(),
-            "error: FAULTY=`{wanted}` is not a known bug; valid values: {names}"
+            "error: FAULTY=`{bug_name}` is not a known bug; valid values: {names}"
         ));
         return ExitCode::from(2);
     };

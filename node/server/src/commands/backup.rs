@@ -19,20 +19,20 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::backup::directory::BackupDir;
 use crate::backup::encryption::Recipients;
-use crate::backup::fetch::fetch;
+use crate::backup::fetch::fetch_files;
 use crate::backup::generation::{GenerationId, check_unencrypted};
-use crate::backup::s3::address::Address;
-use crate::backup::s3::bucket::Bucket;
+use crate::backup::s3::address::S3Address;
+use crate::backup::s3::bucket::BucketClient;
 use crate::backup::s3::upload::{prune, upload};
-use crate::backup::scratch::Scratch;
+use crate::backup::scratch::ScratchDir;
 use crate::backup::{BackupError, Manifest, VERSION};
 
 /// The timeout of each API call of a backup. It is long because the first call waits for the node to flush its state to
 /// disk.
-const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Args)]
-pub(super) struct Backup {
+pub(super) struct BackupArgs {
     /// Directory for the backup, or s3://BUCKET/PREFIX. A directory must be new, be empty, or contain an earlier backup
     /// of this cluster, which is replaced by downloading only changed files. In S3, each backup is a new generation
     #[arg(long, value_name = "DIR|URL")]
@@ -50,64 +50,70 @@ pub(super) struct Backup {
 }
 
 /// A backup that has been stored.
-struct Stored {
+struct StoredBackup {
     manifest: Manifest,
     fetched_bytes: u64,
 }
 
-pub(super) async fn run(session: &Session, args: Backup) -> Result<(), CliError> {
-    let address = Address::parse("--to", &args.to).map_err(|error| failed("back up".to_owned(), &error))?;
-    let tried = format!("back up to {}", args.to.display());
+pub(super) async fn run(session: &Session, args: BackupArgs) -> Result<(), CliError> {
+    let address =
+        S3Address::parse("--to", &args.to).map_err(|error| to_cli_error("back up".to_owned(), &error))?;
+    let action = format!("back up to {}", args.to.display());
     if let Some(address) = address {
-        return to_bucket(session, &args, address, &tried).await;
+        return back_up_to_bucket(session, &args, address, &action).await;
     }
     if args.keep.is_some() || !args.recipient.is_empty() || args.recipients_file.is_some() {
         return Err(CliError::usage(
-            tried,
+            action,
             "--keep, --recipient and --recipients-file apply only to s3://BUCKET/PREFIX, but --to is a directory",
         ));
     }
-    let (client, started) = start(session, &tried).await?;
-    let stored = store(&client, &started, &args.to).await;
-    finish(session, started, stored.is_ok()).await;
-    let (stored, _) = stored.map_err(|error| failed(tried, &error))?;
-    stored.show(session, &args, None)
+    let (client, started) = start_backup(session, &action).await?;
+    let stored = store_backup(&client, &started, &args.to).await;
+    finish_backup(session, started, stored.is_ok()).await;
+    let (stored, _) = stored.map_err(|error| to_cli_error(action, &error))?;
+    stored.print_summary(session, &args, None)
 }
 
-async fn to_bucket(session: &Session, args: &Backup, address: Address, tried: &str) -> Result<(), CliError> {
-    let fail = |error| failed(tried.to_owned(), &error);
+async fn back_up_to_bucket(
+    session: &Session,
+    args: &BackupArgs,
+    address: S3Address,
+    action: &str,
+) -> Result<(), CliError> {
+    let fail = |error| to_cli_error(action.to_owned(), &error);
     let recipients = Recipients::load(&args.recipient, args.recipients_file.as_deref()).map_err(fail)?;
-    let bucket = Bucket::open(address).map_err(fail)?;
+    let bucket = BucketClient::open(address).map_err(fail)?;
     // Order: list the generations first. This finds wrong settings before any data is copied, and ensures that the new
     // generation has more recent data than all generations with a lower number.
-    let earlier = bucket.generations().await.map_err(fail)?;
+    let earlier = bucket.list_generations().await.map_err(fail)?;
     if recipients.is_none() {
         check_unencrypted(&earlier).map_err(fail)?;
     }
     // Systemd and Kubernetes stop a job with this signal. Its default action would leave the unencrypted copy behind.
     let mut terminate = signal(SignalKind::terminate())
         .map_err(|error| CliError::new("listen for signals", error.to_string()))?;
-    let (client, started) = start(session, tried).await?;
-    let id = GenerationId::after(&earlier, &started.cluster);
+    let (client, started) = start_backup(session, action).await?;
+    let id = GenerationId::next_after(&earlier, &started.cluster);
     let copy_and_upload = async {
         let sizes = || started.files.iter().map(|file| file.bytes);
         // One file at a time also exists in encrypted form.
-        let scratch = Scratch::create(sizes().sum::<u64>() + sizes().max().unwrap_or_default())?;
-        let (stored, dir) = store(&client, &started, &scratch.path()).await?;
+        let scratch = ScratchDir::create(sizes().sum::<u64>() + sizes().max().unwrap_or_default())?;
+        let (stored, dir) = store_backup(&client, &started, &scratch.path()).await?;
         session.print_note(&format!("uploading generation {id}"));
         upload(&bucket, &id, &dir, &stored.manifest, recipients.as_ref()).await?;
         Ok::<_, BackupError>(stored)
     };
     let stored = tokio::select! {
         stored = Box::pin(copy_and_upload) => stored.map_err(fail),
-        _ = terminate.recv() => Err(CliError::new(tried, "the command was terminated")),
+        _ = terminate.recv() => Err(CliError::new(action, "the command was terminated")),
     };
-    finish(session, started, stored.is_ok()).await;
-    stored?.show(session, args, Some(&id))?;
+    finish_backup(session, started, stored.is_ok()).await;
+    stored?.print_summary(session, args, Some(&id))?;
     let pruned = prune(&bucket, &id, args.keep.map_or(usize::MAX, usize::from)).await;
     let deleted = pruned.map_err(|error| {
-        let wrong = format!("the new backup is complete, but {}", error_chain(&error));
-        CliError::new("delete old generations", wrong).with_exit(ExitKind::PartialSuccess)
+        let message = format!("the new backup is complete, but {}", error_chain(&error));
+        CliError::new("delete old generations", message).with_exit(ExitKind::PartialSuccess)
     })?;
     for id in deleted {
         session.print_note(&format!("deleted generation {id}"));
@@ -115,13 +121,13 @@ async fn to_bucket(session: &Session, args: &Backup, address: Address, tried: &s
     Ok(())
 }
 
-async fn start(session: &Session, tried: &str) -> Result<(Client, StartBackupResponse), CliError> {
+async fn start_backup(session: &Session, action: &str) -> Result<(Client, StartBackupResponse), CliError> {
     open_files::raise_limit();
-    let client = session.client.waiting(ANSWER_WITHIN);
+    let client = session.client.waiting(CALL_TIMEOUT);
     let started = client
         .start_backup(StartBackupRequest {})
         .await
-        .with_action(|| tried.to_owned())?;
+        .with_action(|| action.to_owned())?;
     let bytes: u64 = started.files.iter().map(|file| file.bytes).sum();
     session.print_note(&format!(
         "copying and verifying {} from node {}",
@@ -131,7 +137,7 @@ async fn start(session: &Session, tried: &str) -> Result<(Client, StartBackupRes
     Ok((client, started))
 }
 
-async fn finish(session: &Session, started: StartBackupResponse, stored: bool) {
+async fn finish_backup(session: &Session, started: StartBackupResponse, stored: bool) {
     let request = FinishBackupRequest {
         backup: started.backup,
         stored,
@@ -140,15 +146,15 @@ async fn finish(session: &Session, started: StartBackupResponse, stored: bool) {
     session.client.finish_backup(request).await.ok();
 }
 
-async fn store(
+async fn store_backup(
     client: &Client,
     started: &StartBackupResponse,
     to: &Path,
-) -> Result<(Stored, BackupDir), BackupError> {
+) -> Result<(StoredBackup, BackupDir), BackupError> {
     let dir = BackupDir::create(to, &started.cluster)?;
-    let (files, fetched_bytes) = fetch(client, started, &dir).await?;
+    let (files, fetched_bytes) = fetch_files(client, started, &dir).await?;
     // Verify the files on a blocking thread, so that this thread keeps responding to the connection's keepalive pings.
-    let reading = tokio::task::spawn_blocking(move || (dir.read_through(&files), dir, files));
+    let reading = tokio::task::spawn_blocking(move || (dir.scan_and_summarize(&files), dir, files));
     let (state, dir, files) = propagate_panic(reading.await).expect("the runtime outlives the command");
     let manifest = Manifest {
         version: VERSION,
@@ -159,7 +165,7 @@ async fn store(
     };
     dir.commit(&manifest)?;
     Ok((
-        Stored {
+        StoredBackup {
             manifest,
             fetched_bytes,
         },
@@ -167,11 +173,11 @@ async fn store(
     ))
 }
 
-impl Stored {
-    fn show(
+impl StoredBackup {
+    fn print_summary(
         &self,
         session: &Session,
-        args: &Backup,
+        args: &BackupArgs,
         generation: Option<&GenerationId>,
     ) -> Result<(), CliError> {
         let (manifest, state) = (&self.manifest, &self.manifest.state);
@@ -188,7 +194,7 @@ impl Stored {
                     disk_bytes(self.fetched_bytes)
                 ),
             ),
-            ("credential keys", state.keys_text()),
+            ("credential keys", state.format_key_names()),
         ];
         let mut json = json!({
             "cluster": manifest.cluster,
@@ -225,21 +231,21 @@ impl Stored {
 }
 
 /// Converts a backup error to a `CliError` with the appropriate exit code.
-pub(super) fn failed(tried: String, error: &BackupError) -> CliError {
+pub(super) fn to_cli_error(action: String, error: &BackupError) -> CliError {
     match error {
-        BackupError::Call(error) => match CliError::from_client_error(tried, error) {
+        BackupError::Call(error) => match CliError::from_client_error(action, error) {
             // A "not found" error means that the node that started the backup is gone, and that another node responded
             // instead. Report it as "unavailable".
             lost if lost.exit_kind() == ExitKind::NotFound => lost.with_exit(ExitKind::Unavailable),
             other => other,
         },
-        BackupError::Refused(why) => CliError::new(tried, why).with_exit(ExitKind::Conflict),
-        BackupError::Invalid(why) => CliError::usage(tried, why),
-        BackupError::Missing(why) => CliError::new(tried, why).with_exit(ExitKind::NotFound),
-        BackupError::Denied(why) => CliError::new(tried, why).with_exit(ExitKind::NotAllowed),
-        BackupError::Store(why) => CliError::new(tried, why).with_exit(ExitKind::Unavailable),
+        BackupError::UnusableDirectory(reason) => CliError::new(action, reason).with_exit(ExitKind::Conflict),
+        BackupError::Invalid(reason) => CliError::usage(action, reason),
+        BackupError::Missing(reason) => CliError::new(action, reason).with_exit(ExitKind::NotFound),
+        BackupError::Denied(reason) => CliError::new(action, reason).with_exit(ExitKind::NotAllowed),
+        BackupError::Store(reason) => CliError::new(action, reason).with_exit(ExitKind::Unavailable),
         BackupError::Io { .. } | BackupError::Damaged(_) | BackupError::State(_) => {
-            CliError::new(tried, error_chain(error))
+            CliError::new(action, error_chain(error))
         }
     }
 }

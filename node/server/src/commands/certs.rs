@@ -13,7 +13,7 @@ use pushrail_cli::session::write;
 use pushrail_core::certificates::generate::{self, CertificateKeyPair};
 use pushrail_core::certificates::trust::{TrustError, verify_issued};
 
-use crate::commands::certs::new_files::NewFiles;
+use crate::commands::certs::new_files::CreatedFilesGuard;
 
 mod new_files;
 
@@ -28,44 +28,44 @@ Examples:
 
 The command prints the TLS configuration for each node, and never overwrites a file.
 To add nodes under the same CA, run it again with the same directory.")]
-pub(super) struct Certs {
+pub(super) struct CertsArgs {
     /// The output directory; created if it does not exist
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
     /// A node's ID, and all host names and IP addresses at which others reach it. Can be repeated
-    #[arg(long = "node", value_name = "NUMBER=HOST,…", required = true, value_parser = node)]
-    nodes: Vec<Node>,
+    #[arg(long = "node", value_name = "NUMBER=HOST,…", required = true, value_parser = parse_node)]
+    nodes: Vec<NodeHosts>,
 }
 
 /// A node that gets a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Node {
+struct NodeHosts {
     number: u64,
     hosts: Vec<String>,
 }
 
-fn node(text: &str) -> Result<Node, String> {
-    let wrong =
+fn parse_node(text: &str) -> Result<NodeHosts, String> {
+    let syntax_error =
         || "expected a node ID and hosts without ports, such as 1=node-1.example.com,10.0.0.1".to_owned();
-    let (number, hosts) = text.split_once('=').ok_or_else(wrong)?;
+    let (number, hosts) = text.split_once('=').ok_or_else(syntax_error)?;
     let hosts: Vec<String> = hosts.split(',').map(|host| host.trim().to_owned()).collect();
     let is_host = |host: &String| {
         let name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | '*');
         host.parse::<std::net::IpAddr>().is_ok() || (!host.is_empty() && host.chars().all(name))
     };
     match number.trim().parse() {
-        Ok(number) if number > 0 && hosts.iter().all(is_host) => Ok(Node { number, hosts }),
-        Ok(_) | Err(_) => Err(wrong()),
+        Ok(number) if number > 0 && hosts.iter().all(is_host) => Ok(NodeHosts { number, hosts }),
+        Ok(_) | Err(_) => Err(syntax_error()),
     }
 }
 
 /// The files of a certificate and its key.
-struct Files {
+struct CertificatePaths {
     certificate: PathBuf,
     key: PathBuf,
 }
 
-impl Files {
+impl CertificatePaths {
     fn new(directory: &Path, name: &str) -> Self {
         Self {
             certificate: directory.join(format!("{name}.crt")),
@@ -73,42 +73,47 @@ impl Files {
         }
     }
 
-    fn create(&self, pair: &CertificateKeyPair, new: &mut NewFiles) -> Result<(), String> {
+    fn create(&self, pair: &CertificateKeyPair, new: &mut CreatedFilesGuard) -> Result<(), String> {
         let files = [
             (&self.key, 0o600, &pair.key),
             (&self.certificate, 0o644, &pair.certificate),
         ];
         files.into_iter().try_for_each(|(path, mode, text)| {
-            let created = new.file(path, mode, text);
+            let created = new.create_file(path, mode, text);
             created.map_err(|error| format!("create {}: {error}", path.display()))
         })
     }
 }
 
-pub(super) fn run(certs: &Certs) -> Result<(), CliError> {
-    let made = make_all(certs)?;
-    write(made.configuration.as_bytes())?;
-    made.files.keep();
+pub(super) fn run(certs: &CertsArgs) -> Result<(), CliError> {
+    let generated = generate_all(certs)?;
+    write(generated.configuration.as_bytes())?;
+    generated.files.keep();
     // Ignore write errors, because the exit code reports the result even if stderr is closed.
-    drop(io::stderr().lock().write_all(made.notes.as_bytes()));
+    drop(io::stderr().lock().write_all(generated.notes.as_bytes()));
     Ok(())
 }
 
 /// The files that `pushrail certs` has created, and the text that it prints about them.
-struct Made {
-    files: NewFiles,
+struct GeneratedCerts {
+    files: CreatedFilesGuard,
     configuration: String,
     notes: String,
 }
 
-fn make_all(certs: &Certs) -> Result<Made, CliError> {
-    let tried = || format!("create certificates in {}", certs.out.display());
-    let failed = |error: &dyn std::fmt::Display| CliError::new(tried(), error.to_string());
+fn generate_all(certs: &CertsArgs) -> Result<GeneratedCerts, CliError> {
+    let action = || format!("create certificates in {}", certs.out.display());
+    let failed = |error: &dyn std::fmt::Display| CliError::new(action(), error.to_string());
     let directory = absolute(&certs.out).map_err(|error| failed(&error))?;
-    let nodes: Vec<(&Node, Files)> = certs
+    let nodes: Vec<(&NodeHosts, CertificatePaths)> = certs
         .nodes
         .iter()
-        .map(|node| (node, Files::new(&directory, &format!("node-{}", node.number))))
+        .map(|node| {
+            (
+                node,
+                CertificatePaths::new(&directory, &format!("node-{}", node.number)),
+            )
+        })
         .collect();
     // Order: check all nodes before creating any file.
     for (at, (node, files)) in nodes.iter().enumerate() {
@@ -118,16 +123,16 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
             .any(|(other, _)| other.number == node.number)
         {
             return Err(CliError::usage(
-                tried(),
+                action(),
                 format!("node {} is listed twice", node.number),
             ));
         }
-        let there = [&files.certificate, &files.key]
+        let existing_file = [&files.certificate, &files.key]
             .into_iter()
             .find(|path| path.exists());
-        if let Some(path) = there {
+        if let Some(path) = existing_file {
             return Err(
-                CliError::new(tried(), format!("{} already exists", path.display()))
+                CliError::new(action(), format!("{} already exists", path.display()))
                     .with_exit(ExitKind::Conflict)
                     .with_advice(
                         "nothing was changed: omit this node from the command, or move its files away if you \
@@ -136,15 +141,15 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
             );
         }
     }
-    let authority_files = Files::new(&directory, "ca");
-    let unusable = |why: String| CliError::new(tried(), why).with_advice(RESTORE_AUTHORITY);
+    let authority_files = CertificatePaths::new(&directory, "ca");
+    let unusable = |reason: String| CliError::new(action(), reason).with_advice(RESTORE_AUTHORITY);
     let existing = read_authority(&directory, &authority_files).map_err(unusable)?;
-    let mut new = NewFiles::default();
+    let mut new = CreatedFilesGuard::default();
     let authority = match existing {
         Some(authority) => authority,
         None => {
             let authority = generate::generate_authority().map_err(|error| failed(&error))?;
-            new.directory(&directory).map_err(|error| failed(&error))?;
+            new.create_directory(&directory).map_err(|error| failed(&error))?;
             authority_files
                 .create(&authority, &mut new)
                 .map_err(|error| failed(&error))?;
@@ -153,9 +158,13 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
     };
     let mut configuration = String::new();
     for (node, files) in &nodes {
-        let pair = issue(&authority, &authority_files, node).map_err(unusable)?;
+        let pair = issue_certificate(&authority, &authority_files, node).map_err(unusable)?;
         files.create(&pair, &mut new).map_err(|error| failed(&error))?;
-        configuration.push_str(&section(node.number, files, &authority_files.certificate));
+        configuration.push_str(&format_tls_section(
+            node.number,
+            files,
+            &authority_files.certificate,
+        ));
     }
     let notes = format!(
         "To connect to these nodes, use --ca-file {0} or PUSHRAIL_CA_FILE={0}.\n\
@@ -163,7 +172,7 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
         authority_files.certificate.display(),
         authority_files.key.display()
     );
-    Ok(Made {
+    Ok(GeneratedCerts {
         files: new,
         configuration,
         notes,
@@ -171,7 +180,7 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
 }
 
 /// Reads the CA's certificate and key. Returns `None` if the directory contains neither a CA nor any node certificates.
-fn read_authority(directory: &Path, files: &Files) -> Result<Option<CertificateKeyPair>, String> {
+fn read_authority(directory: &Path, files: &CertificatePaths) -> Result<Option<CertificateKeyPair>, String> {
     let read = |path: &Path| match fs::read_to_string(path) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
@@ -195,21 +204,26 @@ fn read_authority(directory: &Path, files: &Files) -> Result<Option<CertificateK
 }
 
 /// Issues a node's certificate, and verifies it against the CA in the same way that the other nodes will verify it.
-fn issue(authority: &CertificateKeyPair, files: &Files, node: &Node) -> Result<CertificateKeyPair, String> {
+fn issue_certificate(
+    authority: &CertificateKeyPair,
+    files: &CertificatePaths,
+    node: &NodeHosts,
+) -> Result<CertificateKeyPair, String> {
     let (certificate, key) = (files.certificate.display(), files.key.display());
-    let cannot_sign =
-        |why: &dyn std::fmt::Display| format!("{certificate} and {key} cannot sign certificates: {why}");
+    let cannot_sign = |reason: &dyn std::fmt::Display| {
+        format!("{certificate} and {key} cannot sign certificates: {reason}")
+    };
     let pair = generate::issue_node_certificate(authority, node.number, &node.hosts)
         .map_err(|error| cannot_sign(&error))?;
     match verify_issued(&pair.certificate, &authority.certificate) {
         Ok(()) => Ok(pair),
         Err(TrustError::Unsigned) => Err(format!("{key} is not the key of {certificate}")),
-        Err(why) => Err(cannot_sign(&why)),
+        Err(reason) => Err(cannot_sign(&reason)),
     }
 }
 
 /// Returns the `[tls]` section of a node's configuration.
-fn section(node: u64, files: &Files, authority: &Path) -> String {
+fn format_tls_section(node: u64, files: &CertificatePaths, authority: &Path) -> String {
     let lines = [
         ("certificate_file", &*files.certificate),
         ("key_file", &files.key),
@@ -233,37 +247,37 @@ mod tests {
     use pushrail_core::certificates::NodeCertificates;
     use pushrail_core::config::tls::TlsConfig;
 
-    fn certs(out: &Path, nodes: &[&str]) -> Result<(), CliError> {
-        let made = make_all(&Certs {
+    fn run_certs(out: &Path, nodes: &[&str]) -> Result<(), CliError> {
+        let generated = generate_all(&CertsArgs {
             out: out.to_owned(),
-            nodes: nodes.iter().map(|text| node(text).unwrap()).collect(),
+            nodes: nodes.iter().map(|text| parse_node(text).unwrap()).collect(),
         });
-        made.map(|made| made.files.keep())
+        generated.map(|generated| generated.files.keep())
     }
 
     #[test]
-    fn a_node_has_a_number_and_hosts() {
-        let parsed = node("2=node-2.example.com, 10.0.0.2,fd00::2").unwrap();
+    fn parses_node_id_and_hosts() {
+        let parsed = parse_node("2=node-2.example.com, 10.0.0.2,fd00::2").unwrap();
 
         assert_eq!(parsed.number, 2);
         assert_eq!(parsed.hosts, ["node-2.example.com", "10.0.0.2", "fd00::2"]);
-        for wrong in ["", "1", "1=", "0=a", "x=a", "1=a,,b", "1=a:7400", "1=a b"] {
-            assert!(node(wrong).is_err(), "{wrong}");
+        for invalid in ["", "1", "1=", "0=a", "x=a", "1=a,,b", "1=a:7400", "1=a b"] {
+            assert!(parse_node(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn a_second_run_adds_nodes_of_the_same_authority_and_overwrites_nothing() {
+    fn second_run_reuses_ca_without_overwriting() {
         let dir = tempfile::tempdir().unwrap();
         let out = dir.path().join("certs");
-        certs(&out, &["1=localhost"]).unwrap();
+        run_certs(&out, &["1=localhost"]).unwrap();
         let first = fs::read(out.join("node-1.crt")).unwrap();
         let authority = fs::read(out.join("ca.crt")).unwrap();
 
-        let refused = certs(&out, &["2=localhost", "1=localhost"]).err().unwrap();
-        certs(&out, &["2=localhost,127.0.0.1"]).unwrap();
+        let rejected = run_certs(&out, &["2=localhost", "1=localhost"]).err().unwrap();
+        run_certs(&out, &["2=localhost,127.0.0.1"]).unwrap();
 
-        assert_eq!(refused.exit_kind(), ExitKind::Conflict);
+        assert_eq!(rejected.exit_kind(), ExitKind::Conflict);
         assert_eq!(fs::read(out.join("node-1.crt")).unwrap(), first);
         assert_eq!(fs::read(out.join("ca.crt")).unwrap(), authority);
         for key in ["ca.key", "node-1.key", "node-2.key"] {

@@ -14,13 +14,13 @@ Examples:
   pushrail completion bash >~/.local/share/bash-completion/completions/pushrail
   pushrail completion zsh >\"${fpath[1]}/_pushrail\"
   pushrail completion fish >~/.config/fish/completions/pushrail.fish")]
-pub(super) struct Completion {
+pub(super) struct CompletionArgs {
     /// The shell
     #[arg(value_enum)]
     shell: Shell,
 }
 
-pub(super) fn run(completion: &Completion) -> Result<(), CliError> {
+pub(super) fn run(completion: &CompletionArgs) -> Result<(), CliError> {
     let mut script = Vec::new();
     clap_complete::generate(completion.shell, &mut Cli::command(), "pushrail", &mut script);
     write(&script)
@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_shell_is_told_every_verb() {
+    fn completions_list_all_subcommands() {
         for shell in Shell::value_variants() {
             let mut script = Vec::new();
 

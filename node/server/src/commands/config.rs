@@ -23,14 +23,14 @@ use serde_json::{Value, json};
 
 /// Check or print a node's configuration
 #[derive(Debug, Args)]
-pub(super) struct Noun {
+pub(super) struct ConfigArgs {
     #[command(subcommand)]
-    pub(super) verb: Verb,
+    pub(super) verb: ConfigCommand,
 }
 
 /// The subcommands of `pushrail config`.
 #[derive(Debug, Subcommand)]
-pub(super) enum Verb {
+pub(super) enum ConfigCommand {
     /// Validate the configuration from flags, the environment and the file, including the keys and certificates that it
     /// refers to. Warns if a certificate expires within 14 days. Exits with 0 if the configuration is valid, and with
     /// 2 if it is not or if a certificate has expired
@@ -47,13 +47,13 @@ Examples:
         flags: NodeFlags,
         /// Output format
         #[arg(short, long, value_enum, default_value_t)]
-        output: Format,
+        output: ConfigFormat,
     },
 }
 
 /// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(super) enum Format {
+pub(super) enum ConfigFormat {
     /// A table.
     #[default]
     Table,
@@ -63,9 +63,9 @@ pub(super) enum Format {
     Toml,
 }
 
-pub(super) fn run(verb: Verb) -> Result<(), CliError> {
+pub(super) fn run(verb: ConfigCommand) -> Result<(), CliError> {
     match verb {
-        Verb::Check { flags } => {
+        ConfigCommand::Check { flags } => {
             let (mut config, _) = load_with_sources(&flags)?;
             // A single node generates these files when it starts, so they need not exist yet.
             if config.generates_key_ring() {
@@ -87,10 +87,10 @@ pub(super) fn run(verb: Verb) -> Result<(), CliError> {
                 .load_root_certificates()
                 .map(drop)
                 .map_err(|error| error_chain(&error));
-            let certificates = certificates(&config);
+            let certificates = check_certificates(&config);
             let sign_on = config.sign_on.as_ref().map_or(Ok(()), sign_on::check);
-            let directory = directory(&config.data_dir);
-            let wrong: Vec<String> = [
+            let directory = check_data_dir(&config.data_dir);
+            let problems: Vec<String> = [
                 directory.as_ref().map(drop).map_err(Clone::clone),
                 keys,
                 egress,
@@ -102,8 +102,8 @@ pub(super) fn run(verb: Verb) -> Result<(), CliError> {
             .into_iter()
             .filter_map(Result::err)
             .collect();
-            if !wrong.is_empty() {
-                return Err(CliError::usage("use this configuration", wrong.join("; ")));
+            if !problems.is_empty() {
+                return Err(CliError::usage("use this configuration", problems.join("; ")));
             }
             if let Ok(Some(note)) = directory {
                 drop(writeln!(io::stderr().lock(), "note: {note}"));
@@ -117,12 +117,12 @@ pub(super) fn run(verb: Verb) -> Result<(), CliError> {
             ));
             Ok(())
         }
-        Verb::Print { flags, output } => {
+        ConfigCommand::Print { flags, output } => {
             let (_, values) = load_with_sources(&flags)?;
             let text = match output {
-                Format::Table => as_table(&values),
-                Format::Json => as_json(&values),
-                Format::Toml => as_toml(&values),
+                ConfigFormat::Table => format_config_table(&values),
+                ConfigFormat::Json => format_json(&values),
+                ConfigFormat::Toml => format_toml(&values),
             };
             write(text.as_bytes())
         }
@@ -130,7 +130,7 @@ pub(super) fn run(verb: Verb) -> Result<(), CliError> {
 }
 
 /// Checks that the certificates are usable and have not expired, and prints a warning for each one that is about to.
-fn certificates(config: &Config) -> Result<(), String> {
+fn check_certificates(config: &Config) -> Result<(), String> {
     let certificates = NodeCertificates::load(&config.tls).map_err(|error| error_chain(&error))?;
     let mut expired = Vec::new();
     for expiring in certificates.expiry_warnings(SystemClock.wall()) {
@@ -147,25 +147,25 @@ fn certificates(config: &Config) -> Result<(), String> {
 
 /// Checks that the data directory is usable, without creating anything. A lack of write access is returned as a note
 /// and not as an error, because the user who runs the check is often not the user that the node runs as.
-fn directory(data_dir: &Path) -> Result<Option<String>, String> {
+fn check_data_dir(data_dir: &Path) -> Result<Option<String>, String> {
     let here = Path::new(".");
     let ancestors = data_dir
         .ancestors()
         .map(|path| if path.as_os_str().is_empty() { here } else { path });
     let nearest = ancestors.into_iter().find(|path| path.exists()).unwrap_or(here);
-    let about = |what: &str| {
+    let describe = |problem: &str| {
         format!(
-            "data_dir = `{}`: {} {what}",
+            "data_dir = `{}`: {} {problem}",
             data_dir.display(),
             nearest.display()
         )
     };
     if !nearest.is_dir() {
-        return Err(about("is not a directory"));
+        return Err(describe("is not a directory"));
     }
     let denied = access(nearest, Access::WRITE_OK | Access::EXEC_OK).err();
     Ok(denied.map(|error| {
-        about(&format!(
+        describe(&format!(
             "is not writable by this user ({error}); run the node as a user with write access"
         ))
     }))
@@ -176,30 +176,34 @@ fn load_with_sources(flags: &NodeFlags) -> Result<(Config, Vec<EffectiveValue>),
         .map_err(|error| CliError::multiline_usage("read the configuration", &error.to_string()))
 }
 
-fn as_table(values: &[EffectiveValue]) -> String {
-    let rows = values
-        .iter()
-        .map(|one| vec![one.key.to_owned(), one.value.clone(), one.source.to_string()]);
+fn format_config_table(values: &[EffectiveValue]) -> String {
+    let rows = values.iter().map(|setting| {
+        vec![
+            setting.key.to_owned(),
+            setting.value.clone(),
+            setting.source.to_string(),
+        ]
+    });
     format_table(&["key", "value", "from"], rows)
 }
 
-fn as_json(values: &[EffectiveValue]) -> String {
+fn format_json(values: &[EffectiveValue]) -> String {
     let all: Vec<Value> = values
         .iter()
-        .map(|one| json!({ "key": one.key, "value": one.value, "from": one.source.to_string() }))
+        .map(|setting| json!({ "key": setting.key, "value": setting.value, "from": setting.source.to_string() }))
         .collect();
     format!("{:#}\n", json!({ "configuration": all }))
 }
 
 /// Formats the configuration as TOML. Keys without a section come first, followed by the sections in the order in which
 /// they first appear.
-fn as_toml(values: &[EffectiveValue]) -> String {
+fn format_toml(values: &[EffectiveValue]) -> String {
     let mut sections: Vec<(&str, String)> = vec![("", String::new())];
-    for one in values {
-        let (section, name) = one.key.rsplit_once('.').unwrap_or(("", one.key));
-        let line = match one.value.as_str() {
-            MASK => format!("# {name} is a secret ({}): set it separately\n", one.source),
-            value => format!("{name} = {}  # {}\n", literal(value), one.source),
+    for setting in values {
+        let (section, name) = setting.key.rsplit_once('.').unwrap_or(("", setting.key));
+        let line = match setting.value.as_str() {
+            MASK => format!("# {name} is a secret ({}): set it separately\n", setting.source),
+            value => format!("{name} = {}  # {}\n", toml_literal(value), setting.source),
         };
         match sections.iter_mut().find(|(known, _)| *known == section) {
             Some((_, lines)) => lines.push_str(&line),
@@ -211,7 +215,7 @@ fn as_toml(values: &[EffectiveValue]) -> String {
 
 /// Formats a value as a TOML literal. Integers and booleans are unquoted. All other values become strings, which the
 /// loader accepts for every key.
-fn literal(value: &str) -> String {
+fn toml_literal(value: &str) -> String {
     let bare = matches!(value, "true" | "false") || value.parse::<i64>().is_ok();
     if bare {
         value.to_owned()
@@ -237,13 +241,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_printed_as_toml_is_read_back_as_the_same() {
+    fn toml_output_round_trips() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("node.toml");
         let (config, values) =
             load::load_with_sources(&flags(None), std::iter::empty::<(String, String)>()).unwrap();
 
-        std::fs::write(&path, as_toml(&values)).unwrap();
+        std::fs::write(&path, format_toml(&values)).unwrap();
 
         let only_file = NodeFlags {
             config: Some(path),
@@ -256,16 +260,16 @@ mod tests {
     }
 
     #[test]
-    fn eyes_and_programs_are_told_key_value_and_source() {
+    fn table_and_json_show_key_value_and_source() {
         let (_, values) =
             load::load_with_sources(&flags(None), std::iter::empty::<(String, String)>()).unwrap();
 
-        let text = as_table(&values);
-        let json: Value = serde_json::from_str(&as_json(&values)).unwrap();
+        let text = format_config_table(&values);
+        let json: Value = serde_json::from_str(&format_json(&values)).unwrap();
 
         let line = text.lines().find(|line| line.starts_with("node_id ")).unwrap();
-        let words: Vec<&str> = line.split_whitespace().collect();
-        assert_eq!(words, ["node_id", "7", "--node-id"]);
+        let columns: Vec<&str> = line.split_whitespace().collect();
+        assert_eq!(columns, ["node_id", "7", "--node-id"]);
         assert_eq!(
             json["configuration"][0],
             json!({ "key": "node_id", "value": "7", "from": "--node-id" })

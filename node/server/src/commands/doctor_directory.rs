@@ -14,24 +14,24 @@ use pushrail_raft::disk;
 use pushrail_raft::error::{RECOVERY_ADVICE, StartError};
 
 use crate::backup::directory::BackupDir;
-use crate::backup::{BackupError, Summary};
+use crate::backup::{BackupError, StateSummary};
 
 /// Less free disk space than this is reported as an error, because the node would soon fail to flush its state.
 const FREE_BYTES_MIN: u64 = 64 << 20;
 /// Less free disk space than this is reported as a warning. The value is the default of `disk.reserve`.
 const FREE_BYTES_LOW: u64 = 1 << 30;
 
-pub(super) fn examine(dir: &Path) -> DoctorReport {
+pub(super) fn check_directory(dir: &Path) -> DoctorReport {
     open_files::raise_limit();
     let mut report = DoctorReport::default();
-    if !BackupDir::is_at(dir) {
+    if !BackupDir::exists_at(dir) {
         match StoppedNode::open(dir) {
-            Ok(node) => stopped_node(&mut report, &node),
-            Err(error) => unusable(&mut report, &error),
+            Ok(node) => check_stopped_node(&mut report, &node),
+            Err(error) => report_start_error(&mut report, &error),
         }
-        free_space(&mut report, dir);
-    } else if let Err(error) = backup(&mut report, dir) {
-        let is_unread = matches!(error, BackupError::Refused(_))
+        check_free_space(&mut report, dir);
+    } else if let Err(error) = check_backup(&mut report, dir) {
+        let is_unread = matches!(error, BackupError::UnusableDirectory(_))
             || matches!(&error, BackupError::Io { source, .. } if source.kind() == ErrorKind::PermissionDenied);
         let remedy = if is_unread {
             "fix this problem and run the command again; the backup itself may be intact"
@@ -43,21 +43,21 @@ pub(super) fn examine(dir: &Path) -> DoctorReport {
     report
 }
 
-fn backup(report: &mut DoctorReport, dir: &Path) -> Result<(), BackupError> {
+fn check_backup(report: &mut DoctorReport, dir: &Path) -> Result<(), BackupError> {
     let (dir, manifest) = BackupDir::open(dir)?;
     report.add_fact("cluster", &manifest.cluster);
-    state_facts(report, &manifest.state);
+    report_state(report, &manifest.state);
     dir.verify(&manifest)
 }
 
-fn stopped_node(report: &mut DoctorReport, node: &StoppedNode) {
+fn check_stopped_node(report: &mut DoctorReport, node: &StoppedNode) {
     report.add_fact("node", node.node().0);
     report.add_fact("cluster", node.cluster().map(|cluster| format!("{cluster:032x}")));
     let mut applied = (0, 0);
-    match node.read_state(|view| Ok((Summary::of(view)?, query::restore_origin(view)?))) {
+    match node.read_state(|view| Ok((StateSummary::from_view(view)?, query::restore_origin(view)?))) {
         Ok((state, restored)) => {
             applied = (state.term, state.index);
-            state_facts(report, &state);
+            report_state(report, &state);
             if restored.is_some() {
                 report.add_warning(
                     "the data was restored, and the cluster has not been resumed yet",
@@ -65,7 +65,7 @@ fn stopped_node(report: &mut DoctorReport, node: &StoppedNode) {
                 );
             }
         }
-        Err(error) => unusable(report, &error),
+        Err(error) => report_start_error(report, &error),
     }
     match node.check_log() {
         Ok((term, index)) => {
@@ -75,7 +75,7 @@ fn stopped_node(report: &mut DoctorReport, node: &StoppedNode) {
             report.add_fact("log_term", term);
             report.add_fact("log_index", index);
         }
-        Err(error) => unusable(report, &error),
+        Err(error) => report_start_error(report, &error),
     }
     if node.cluster().is_none() {
         report.add_warning(
@@ -85,7 +85,7 @@ fn stopped_node(report: &mut DoctorReport, node: &StoppedNode) {
     }
 }
 
-fn state_facts(report: &mut DoctorReport, state: &Summary) {
+fn report_state(report: &mut DoctorReport, state: &StateSummary) {
     report.add_fact("format", state.format);
     report.add_fact("applied_index", state.index);
     report.add_fact("time", &state.time);
@@ -93,7 +93,7 @@ fn state_facts(report: &mut DoctorReport, state: &Summary) {
     report.add_fact("credential_keys", &state.credential_keys);
 }
 
-fn free_space(report: &mut DoctorReport, dir: &Path) {
+fn check_free_space(report: &mut DoctorReport, dir: &Path) {
     let Some(free) = disk::free_bytes(dir) else { return };
     report.add_fact("disk_free_bytes", free);
     let problem = format!("the disk has only {} free", disk_bytes(free));
@@ -105,7 +105,7 @@ fn free_space(report: &mut DoctorReport, dir: &Path) {
     }
 }
 
-fn unusable(report: &mut DoctorReport, error: &StartError) {
+fn report_start_error(report: &mut DoctorReport, error: &StartError) {
     let remedy = match error {
         StartError::Damaged { .. } => {
             "move this directory aside and start the node on an empty one; it will copy the data from the other \

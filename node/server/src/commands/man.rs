@@ -17,13 +17,13 @@ Examples:
   pushrail man ~/.local/share/man/man1      # for the current user
 
 Then read them with `man pushrail` or, for example, `man pushrail-events-explain`.")]
-pub(super) struct Man {
+pub(super) struct ManArgs {
     /// The output directory; created if it does not exist
     #[arg(value_name = "DIR")]
     directory: PathBuf,
 }
 
-pub(super) fn run(man: &Man) -> Result<(), CliError> {
+pub(super) fn run(man: &ManArgs) -> Result<(), CliError> {
     let directory = &man.directory;
     generate(directory).map_err(|error| {
         CliError::new(
@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_verb_has_a_page() {
+    fn every_subcommand_has_man_page() {
         let directory = tempfile::tempdir().unwrap();
 
         generate(directory.path()).unwrap();

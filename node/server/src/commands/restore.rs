@@ -26,11 +26,11 @@ use serde_json::json;
 
 use crate::backup::directory::BackupDir;
 use crate::backup::encryption::Identities;
-use crate::backup::generation::{Generation, GenerationId, choose};
-use crate::backup::s3::address::Address;
-use crate::backup::s3::bucket::Bucket;
-use crate::backup::s3::download::Download;
-use crate::backup::{BackupError, Summary};
+use crate::backup::generation::{Generation, GenerationId, choose_generation};
+use crate::backup::s3::address::S3Address;
+use crate::backup::s3::bucket::BucketClient;
+use crate::backup::s3::download::GenerationDownload;
+use crate::backup::{BackupError, StateSummary};
 use crate::commands::backup;
 
 const WITHOUT_LOG: &str = "--without-log applies only to a node's data directory, but --from is a backup";
@@ -70,24 +70,28 @@ pub(super) struct RestoreArgs {
 }
 
 pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliError> {
-    let bucket = args.bucket()?;
+    let bucket = args.open_bucket()?;
     let (Some(data_dir), Some(member)) = (&args.data_dir, &args.member) else {
         return args
-            .list(session, &bucket.expect("--list is set, and requires S3"))
+            .list_generations(session, &bucket.expect("--list is set, and requires S3"))
             .await;
     };
     let (node, addresses) = parse_member("--member", member.clone())
-        .map_err(|status| CliError::from_status(args.tried(), &status))?;
+        .map_err(|status| CliError::from_status(args.describe_action(), &status))?;
     let keys = CredentialsConfig {
         keys_file: args.keys_file.clone(),
         keys: SecretString::new(std::env::var("PUSHRAIL_CREDENTIALS__KEYS").unwrap_or_default()),
     };
-    let keyring = Keyring::load(&keys).map_err(|error| CliError::usage(args.tried(), error_chain(&error)))?;
+    let keyring =
+        Keyring::load(&keys).map_err(|error| CliError::usage(args.describe_action(), error_chain(&error)))?;
     if bucket.is_none() && !args.from.is_dir() {
-        return Err(CliError::usage(args.tried(), "--from is not a directory"));
+        return Err(CliError::usage(
+            args.describe_action(),
+            "--from is not a directory",
+        ));
     }
     open_files::raise_limit();
-    let restore = ClusterRestore::begin(data_dir, node).map_err(|error| args.failed(error))?;
+    let restore = ClusterRestore::begin(data_dir, node).map_err(|error| args.to_cli_error(error))?;
     let (source, state) = match &bucket {
         Some(bucket) => Box::pin(args.download(session, bucket, &restore, &keyring)).await?,
         None => args.load(&restore, &keyring)?,
@@ -96,14 +100,14 @@ pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliE
     let cluster = restore
         .finish(source, addresses)
         .await
-        .map_err(|error| args.failed(error))?;
+        .map_err(|error| args.to_cli_error(error))?;
     let (cluster, source) = (format!("{cluster:032x}"), format!("{:032x}", source.cluster));
     session.show(&CommandOutput {
         text: format_pairs(&[
             ("new cluster", cluster.clone()),
             ("from cluster", source.clone()),
             ("up to", format!("index {}, {}", state.index, state.time)),
-            ("credential keys", state.keys_text()),
+            ("credential keys", state.format_key_names()),
         ]),
         json: json!({
             "cluster": cluster,
@@ -140,26 +144,27 @@ pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliE
 
 impl RestoreArgs {
     /// Returns a client for `--from`, or `None` if that is a directory. Rejects flags that do not apply to it.
-    fn bucket(&self) -> Result<Option<Bucket>, CliError> {
-        let address = Address::parse("--from", &self.from)
-            .map_err(|error| backup::failed("restore".to_owned(), &error))?;
-        let wrong = match address {
+    fn open_bucket(&self) -> Result<Option<BucketClient>, CliError> {
+        let address = S3Address::parse("--from", &self.from)
+            .map_err(|error| backup::to_cli_error("restore".to_owned(), &error))?;
+        let message = match address {
             None if self.list || self.generation.is_some() || self.identity_file.is_some() => {
                 "--list, --generation and --identity-file apply only to s3://BUCKET/PREFIX, but --from is a directory"
             }
             None => return Ok(None),
             Some(_) if self.without_log => WITHOUT_LOG,
             Some(address) => {
-                let opened = Bucket::open(address).map(Some);
-                return opened.map_err(|error| backup::failed(self.tried(), &error));
+                let opened = BucketClient::open(address).map(Some);
+                return opened.map_err(|error| backup::to_cli_error(self.describe_action(), &error));
             }
         };
-        Err(CliError::usage(self.tried(), wrong))
+        Err(CliError::usage(self.describe_action(), message))
     }
 
-    async fn list(&self, session: &Session, bucket: &Bucket) -> Result<(), CliError> {
-        let listed = bucket.generations().await;
-        let mut all = listed.map_err(|error| backup::failed(format!("read {}", bucket.address), &error))?;
+    async fn list_generations(&self, session: &Session, bucket: &BucketClient) -> Result<(), CliError> {
+        let listed = bucket.list_generations().await;
+        let mut all =
+            listed.map_err(|error| backup::to_cli_error(format!("read {}", bucket.address), &error))?;
         all.reverse();
         if all.is_empty() {
             session.print_note(&format!(
@@ -167,32 +172,32 @@ impl RestoreArgs {
                 bucket.address
             ));
         }
-        let written = |one: &Generation| {
-            let seconds = u64::try_from(one.written_unix_seconds).unwrap_or_default();
+        let written = |generation: &Generation| {
+            let seconds = u64::try_from(generation.written_unix_seconds).unwrap_or_default();
             convert::rfc3339(Timestamp(seconds.saturating_mul(1_000_000)))
         };
-        let yes_or_no = |is_so: bool| if is_so { "yes" } else { "no" }.to_owned();
-        let rows = all.iter().map(|one| {
+        let yes_or_no = |flag: bool| if flag { "yes" } else { "no" }.to_owned();
+        let rows = all.iter().map(|generation| {
             vec![
-                one.id.to_string(),
-                one.id.cluster.clone(),
-                written(one),
-                disk_bytes(one.bytes),
-                yes_or_no(one.is_encrypted),
-                yes_or_no(one.is_complete),
+                generation.id.to_string(),
+                generation.id.cluster.clone(),
+                written(generation),
+                disk_bytes(generation.bytes),
+                yes_or_no(generation.is_encrypted),
+                yes_or_no(generation.is_complete),
             ]
         });
-        let objects = all.iter().map(|one| {
+        let objects = all.iter().map(|generation| {
             json!({
-                "generation": one.id.to_string(),
-                "cluster": one.id.cluster,
-                "written_at": written(one),
-                "bytes": one.bytes,
-                "encrypted": one.is_encrypted,
-                "complete": one.is_complete,
+                "generation": generation.id.to_string(),
+                "cluster": generation.id.cluster,
+                "written_at": written(generation),
+                "bytes": generation.bytes,
+                "encrypted": generation.is_encrypted,
+                "complete": generation.is_complete,
             })
         });
-        let complete = all.iter().filter(|one| one.is_complete);
+        let complete = all.iter().filter(|generation| generation.is_complete);
         session.show(&CommandOutput {
             text: format_table(
                 &[
@@ -206,7 +211,7 @@ impl RestoreArgs {
                 rows,
             ),
             json: json!({ "generations": Vec::from_iter(objects) }),
-            names: complete.map(|one| one.id.to_string()).collect(),
+            names: complete.map(|generation| generation.id.to_string()).collect(),
         })
     }
 
@@ -214,12 +219,12 @@ impl RestoreArgs {
     async fn download(
         &self,
         session: &Session,
-        bucket: &Bucket,
+        bucket: &BucketClient,
         restore: &ClusterRestore,
         keyring: &Keyring,
-    ) -> Result<(ClusterRow, Summary), CliError> {
+    ) -> Result<(ClusterRow, StateSummary), CliError> {
         let failed = |error| {
-            let failure = backup::failed(self.tried(), &error);
+            let failure = backup::to_cli_error(self.describe_action(), &error);
             if matches!(error, BackupError::Damaged(_)) {
                 return failure.with_advice("choose another generation with --generation; --list shows them");
             }
@@ -227,53 +232,57 @@ impl RestoreArgs {
         };
         let identities = self.identity_file.as_deref().map(Identities::load);
         let identities = identities.transpose().map_err(failed)?;
-        let all = bucket.generations().await.map_err(failed)?;
-        let generation = choose(&all, self.generation.as_ref()).map_err(failed)?;
+        let all = bucket.list_generations().await.map_err(failed)?;
+        let generation = choose_generation(&all, self.generation.as_ref()).map_err(failed)?;
         session.print_note(&format!(
             "downloading and verifying generation {} ({})",
             generation.id,
             disk_bytes(generation.bytes)
         ));
         let target = restore.state_path();
-        let download = Download::start(bucket, generation, identities.as_ref(), &target)
+        let download = GenerationDownload::start(bucket, generation, identities.as_ref(), &target)
             .await
             .map_err(failed)?;
-        let manifest = download.manifest().await.map_err(failed)?;
+        let manifest = download.fetch_manifest().await.map_err(failed)?;
         self.missing_keys(keyring, &manifest.state)?;
-        download.files(&manifest).await.map_err(failed)?;
-        let (source, state) = self.read(restore)?;
-        manifest.check(&state).map_err(failed)?;
+        download.fetch_files(&manifest).await.map_err(failed)?;
+        let (source, state) = self.read_state(restore)?;
+        manifest.check_digest(&state).map_err(failed)?;
         Ok((source, state))
     }
 
     /// Copies the state into the new directory, and verifies it there.
-    fn load(&self, restore: &ClusterRestore, keyring: &Keyring) -> Result<(ClusterRow, Summary), CliError> {
-        if !BackupDir::is_at(&self.from) {
+    fn load(
+        &self,
+        restore: &ClusterRestore,
+        keyring: &Keyring,
+    ) -> Result<(ClusterRow, StateSummary), CliError> {
+        if !BackupDir::exists_at(&self.from) {
             let loaded = if self.without_log {
                 restore.load_state_without_log(&self.from)
             } else {
                 restore.load_from_stopped_node(&self.from)
             };
-            loaded.map_err(|error| self.failed(error))?;
-            return self.read(restore);
+            loaded.map_err(|error| self.to_cli_error(error))?;
+            return self.read_state(restore);
         }
         if self.without_log {
-            return Err(CliError::usage(self.tried(), WITHOUT_LOG));
+            return Err(CliError::usage(self.describe_action(), WITHOUT_LOG));
         }
-        let failed = |error| backup::failed(self.tried(), &error);
+        let failed = |error| backup::to_cli_error(self.describe_action(), &error);
         let (dir, manifest) = BackupDir::open(&self.from).map_err(failed)?;
         // Check for missing encryption keys before copying the files, because the copy can take a long time.
         self.missing_keys(keyring, &manifest.state)?;
         dir.copy_to(&manifest, &restore.state_path()).map_err(failed)?;
-        let (source, state) = self.read(restore)?;
-        manifest.check(&state).map_err(failed)?;
+        let (source, state) = self.read_state(restore)?;
+        manifest.check_digest(&state).map_err(failed)?;
         Ok((source, state))
     }
 
-    fn read(&self, restore: &ClusterRestore) -> Result<(ClusterRow, Summary), CliError> {
+    fn read_state(&self, restore: &ClusterRestore) -> Result<(ClusterRow, StateSummary), CliError> {
         let read = open_state(&restore.state_path())
-            .and_then(|view| Ok((query::cluster(&view)?, Summary::of(&view)?)));
-        let wrong = match read.map_err(|error| self.failed(error.into()))? {
+            .and_then(|view| Ok((query::cluster(&view)?, StateSummary::from_view(&view)?)));
+        let message = match read.map_err(|error| self.to_cli_error(error.into()))? {
             (Some(source), state) if state.format <= NEWEST => return Ok((source, state)),
             (Some(_), state) => format!(
                 "the data has format {}, but this version of pushrail supports only formats up to {NEWEST}",
@@ -281,38 +290,38 @@ impl RestoreArgs {
             ),
             (None, _) => "the data comes from a node that never belonged to a cluster".to_owned(),
         };
-        Err(CliError::new(self.tried(), wrong))
+        Err(CliError::new(self.describe_action(), message))
     }
 
-    fn missing_keys(&self, keyring: &Keyring, state: &Summary) -> Result<Vec<String>, CliError> {
+    fn missing_keys(&self, keyring: &Keyring, state: &StateSummary) -> Result<Vec<String>, CliError> {
         let missing = keyring.missing_keys(&state.credential_keys);
         if missing.is_empty() || self.without_keys {
             return Ok(missing);
         }
-        let wrong = format!(
+        let message = format!(
             "credential keys are missing (listed as id.fingerprint): {}",
             missing.join(", ")
         );
-        let error = CliError::new(self.tried(), wrong).with_exit(ExitKind::Conflict);
+        let error = CliError::new(self.describe_action(), message).with_exit(ExitKind::Conflict);
         Err(error.with_suggested_command("the same command with a --keys-file that has these keys, or with --without-keys if they are lost"))
     }
 
-    fn failed(&self, error: StartError) -> CliError {
+    fn to_cli_error(&self, error: StartError) -> CliError {
         // Replace the error's usual advice, which is to recover from the other nodes. That advice does not apply,
         // because a restore is needed only if the other nodes are lost.
-        let wrong = error_chain(&error).replace(
+        let message = error_chain(&error).replace(
             RECOVERY_ADVICE,
             "restore from another node or a backup, or use --without-log if only the log is damaged",
         );
         let is_refused = matches!(error, StartError::Rejected { .. });
-        CliError::new(self.tried(), wrong).with_exit(if is_refused {
+        CliError::new(self.describe_action(), message).with_exit(if is_refused {
             ExitKind::Conflict
         } else {
             ExitKind::Failed
         })
     }
 
-    fn tried(&self) -> String {
+    fn describe_action(&self) -> String {
         format!("restore from {}", self.from.display())
     }
 }

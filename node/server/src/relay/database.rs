@@ -14,10 +14,10 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::task::AbortOnDropHandle;
 
 /// The time limit for connecting to one host, unless the URL sets `connect_timeout`.
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The settings for connecting to the database.
-pub(super) struct Database {
+pub(super) struct DatabaseConfig {
     config: Config,
     tls: MakeRustlsConnect,
 }
@@ -31,7 +31,7 @@ pub(super) struct Connection {
 }
 
 /// A URL, divided into the driver's settings and the options that are handled here.
-struct Parts {
+struct UrlParts {
     config: Config,
     /// The value of `sslmode`.
     mode: Option<String>,
@@ -39,7 +39,7 @@ struct Parts {
     root: Option<String>,
 }
 
-impl Parts {
+impl UrlParts {
     fn parse(url: &str) -> Result<Self, String> {
         let Some(address) = url
             .strip_prefix("postgres://")
@@ -80,15 +80,15 @@ impl Parts {
     }
 }
 
-impl Database {
+impl DatabaseConfig {
     /// Parses a URL. An error never contains the URL, because it may include a password. `variable` returns
     /// the value of an environment variable. As in `psql`, two variables give the defaults of the TLS options.
     pub(super) fn parse(url: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Self, String> {
-        let Parts {
+        let UrlParts {
             mut config,
             mode,
             root,
-        } = Parts::parse(url)?;
+        } = UrlParts::parse(url)?;
         let default = |name| variable(name).filter(|value| !value.is_empty());
         let mode = mode
             .or_else(|| default("PGSSLMODE"))
@@ -98,7 +98,7 @@ impl Database {
             Some(path) if path != "system" => std::fs::read_to_string(path)
                 .map_err(|error| error.to_string())
                 .and_then(|pem| trust::parse_certificates(&pem))
-                .map_err(|why| format!("sslrootcert {path}: {why}"))?,
+                .map_err(|reason| format!("sslrootcert {path}: {reason}"))?,
             Some(_) | None => Vec::new(),
         };
         let (ssl_mode, tls) = match (mode.as_str(), root.is_some()) {
@@ -125,7 +125,7 @@ impl Database {
         // On a read-only replica, the relay could take the lock and publish rows, but could never delete them.
         config.target_session_attrs(TargetSessionAttrs::ReadWrite);
         if config.get_connect_timeout().is_none() {
-            config.connect_timeout(CONNECT_WITHIN);
+            config.connect_timeout(CONNECT_TIMEOUT);
         }
         if config.get_application_name().is_none() {
             config.application_name("pushrail relay");
@@ -162,10 +162,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_url_keeps_its_other_options_when_the_certificate_is_verified() {
+    fn tls_verification_keeps_other_url_options() {
         let url = "postgres://app:secret@a:1,b:2/shop?sslmode=verify-full&application_name=outbox";
 
-        let config = Database::parse(url, |_| None).unwrap().config;
+        let config = DatabaseConfig::parse(url, |_| None).unwrap().config;
 
         assert_eq!(config.get_ssl_mode(), SslMode::Require);
         assert_eq!(config.get_hosts().len(), 2);
@@ -173,16 +173,21 @@ mod tests {
     }
 
     #[test]
-    fn pgsslmode_applies_unless_the_url_has_a_mode() {
+    fn url_sslmode_overrides_pgsslmode() {
         let variable = |name: &str| (name == "PGSSLMODE").then(|| "verify-full".to_owned());
-        let mode = |url| Database::parse(url, variable).unwrap().config.get_ssl_mode();
+        let mode = |url| {
+            DatabaseConfig::parse(url, variable)
+                .unwrap()
+                .config
+                .get_ssl_mode()
+        };
 
         assert_eq!(mode("postgres://a/shop"), SslMode::Require);
         assert_eq!(mode("postgres://a/shop?sslmode=disable"), SslMode::Disable);
     }
 
     #[test]
-    fn an_invalid_url_is_explained_without_its_password() {
+    fn invalid_url_error_hides_password() {
         for (url, expected) in [
             ("mysql://app:secret@a/shop", "postgres://"),
             ("postgres://app:secret@a/shop?sslmode=on", "verify-full"),
@@ -195,7 +200,7 @@ mod tests {
             ("postgres://app:a@b?secret=@a/shop", "%40"),
             ("postgres://a/shop?password=secret@b", "%40"),
         ] {
-            let error = Database::parse(url, |_| None).err().unwrap();
+            let error = DatabaseConfig::parse(url, |_| None).err().unwrap();
 
             assert!(error.contains(expected) && !error.contains("secret"), "{error}");
         }

@@ -11,7 +11,7 @@ const DELAY_MAX: Duration = Duration::from_secs(10);
 
 /// The rows that one error holds back.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Scope {
+pub(super) enum HoldScope {
     Tenant(String),
     /// A tenant and one of its ordering keys.
     Key(String, String),
@@ -21,12 +21,12 @@ pub(super) enum Scope {
 
 /// The current and recent holds, each with its end and its length.
 #[derive(Debug, Default)]
-pub(super) struct Holds(HashMap<Scope, (Instant, Duration)>);
+pub(super) struct RetryHolds(HashMap<HoldScope, (Instant, Duration)>);
 
-impl Holds {
+impl RetryHolds {
     /// Holds `scope` back for twice as long as the last time, and at least for `delay`, up to the maximum. Returns
     /// true if this is the scope's first consecutive error.
-    pub(super) fn hold(&mut self, scope: Scope, delay: Option<Duration>, now: Instant) -> bool {
+    pub(super) fn hold(&mut self, scope: HoldScope, delay: Option<Duration>, now: Instant) -> bool {
         let previous = self.0.get(&scope).copied();
         // Many rows of one round can report the same tenant. Only the first of them extends the delay.
         if previous.is_some_and(|(until, _)| until > now) {
@@ -41,13 +41,13 @@ impl Holds {
     /// Resets the delays of a tenant and an ordering key after one of their rows was published.
     pub(super) fn release(&mut self, tenant: &str, key: &str) {
         if !self.0.is_empty() {
-            self.0.remove(&Scope::Tenant(tenant.to_owned()));
-            self.0.remove(&Scope::Key(tenant.to_owned(), key.to_owned()));
+            self.0.remove(&HoldScope::Tenant(tenant.to_owned()));
+            self.0.remove(&HoldScope::Key(tenant.to_owned(), key.to_owned()));
         }
     }
 
     /// Returns the scopes that are held now, and forgets the holds that ended long ago.
-    pub(super) fn current(&mut self, now: Instant) -> Vec<Scope> {
+    pub(super) fn held_scopes(&mut self, now: Instant) -> Vec<HoldScope> {
         self.0.retain(|_, (until, _)| *until + DELAY_MAX > now);
         let held = self.0.iter().filter(|(_, (until, _))| *until > now);
         held.map(|(scope, _)| scope.clone()).collect()
@@ -59,17 +59,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_delay_doubles_once_per_round_and_is_forgotten_later() {
-        let (mut holds, start) = (Holds::default(), Instant::now());
+    fn delay_doubles_per_round_then_resets() {
+        let (mut holds, start) = (RetryHolds::default(), Instant::now());
         let at = |millis| start + Duration::from_millis(millis);
-        let tenant = || Scope::Tenant("acme".to_owned());
+        let tenant = || HoldScope::Tenant("acme".to_owned());
 
         let new = [0, 0, 250].map(|millis| holds.hold(tenant(), None, at(millis)));
 
         assert_eq!(new, [true, false, false]);
-        assert_eq!(holds.current(at(749)), [tenant()]);
-        assert!(holds.current(at(750)).is_empty());
-        assert!(holds.current(at(20_000)).is_empty());
+        assert_eq!(holds.held_scopes(at(749)), [tenant()]);
+        assert!(holds.held_scopes(at(750)).is_empty());
+        assert!(holds.held_scopes(at(20_000)).is_empty());
         assert!(holds.hold(tenant(), None, at(20_000)));
         holds.release("acme", "");
         assert!(holds.hold(tenant(), None, at(20_250)));

@@ -12,9 +12,9 @@ use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 use tokio_postgres::types::{ToSql, Type};
 
-use crate::relay::database::{Connection, Database};
-use crate::relay::holds::Scope;
-use crate::relay::table::Table;
+use crate::relay::database::{Connection, DatabaseConfig};
+use crate::relay::holds::HoldScope;
+use crate::relay::table::TableName;
 
 /// The maximum number of rows in a round. It is large enough to keep a cluster busy.
 pub(super) const ROUND_ROWS_MAX: i64 = 2_000;
@@ -24,7 +24,7 @@ const ROUND_BYTES_MAX: i64 = 16 * 1024 * 1024;
 const ROW_BYTES_MAX: i64 = 2 * 1024 * 1024;
 /// The time limit for connecting and for a statement. It is longer than the server's `statement_timeout`, so it is
 /// reached only if the server does not respond.
-const RESPONSE_WITHIN: Duration = Duration::from_secs(35);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(35);
 
 /// The settings of the relay's session, except those that the server's version lacks.
 ///
@@ -55,7 +55,7 @@ pub(super) enum OutboxError {
 
 /// A row that can be published.
 #[derive(Debug)]
-pub(super) struct Row {
+pub(super) struct OutboxRow {
     pub(super) sequence: i64,
     pub(super) bytes: i64,
     pub(super) event: NewEvent,
@@ -63,8 +63,8 @@ pub(super) struct Row {
 
 /// The rows of one round. No two have the same tenant and ordering key.
 #[derive(Debug, Default)]
-pub(super) struct Round {
-    pub(super) rows: Vec<Row>,
+pub(super) struct RoundRows {
+    pub(super) rows: Vec<OutboxRow>,
     /// The sequence numbers of the rows that cannot become an event, each with the reason.
     pub(super) invalid: Vec<(i64, String)>,
     /// The number of rows that the round was chosen from.
@@ -73,7 +73,7 @@ pub(super) struct Round {
 
 /// The state of the table, for the metrics.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Backlog {
+pub(super) struct OutboxBacklog {
     /// The age of the first row that waits to be published.
     pub(super) oldest_seconds: Option<f64>,
     pub(super) rejected_rows: i64,
@@ -82,12 +82,12 @@ pub(super) struct Backlog {
 /// A connection to the outbox table.
 pub(super) struct Outbox<'a> {
     connection: Connection,
-    table: &'a Table,
+    table: &'a TableName,
 }
 
 impl<'a> Outbox<'a> {
-    pub(super) async fn open(database: &Database, table: &'a Table) -> Result<Self, OutboxError> {
-        let connection = timeout(RESPONSE_WITHIN, database.connect()).await??;
+    pub(super) async fn open(database: &DatabaseConfig, table: &'a TableName) -> Result<Self, OutboxError> {
+        let connection = timeout(RESPONSE_TIMEOUT, database.connect()).await??;
         let outbox = Self { connection, table };
         outbox.query(SETTINGS, &[]).await?;
         // Check the privileges before anything is published. A row that cannot be deleted would be published again
@@ -98,7 +98,7 @@ impl<'a> Outbox<'a> {
     }
 
     /// Tries to become the active relay, and returns whether that succeeded.
-    pub(super) async fn lock(&self) -> Result<bool, OutboxError> {
+    pub(super) async fn try_lock(&self) -> Result<bool, OutboxError> {
         let rows = self.query(LOCK, &[]).await?;
         let locked = rows.first().map(|row| row.try_get::<_, bool>(0)).transpose()? == Some(true);
         if locked {
@@ -109,22 +109,22 @@ impl<'a> Outbox<'a> {
     }
 
     /// Waits until rows may have been inserted, or the connection has closed.
-    pub(super) async fn changed(&self) {
+    pub(super) async fn wait_for_change(&self) {
         self.connection.wake.notified().await;
     }
 
     /// Chooses a round from the first `window` rows that are not held back.
-    pub(super) async fn read(&self, held: &[Scope], window: i64) -> Result<Round, OutboxError> {
+    pub(super) async fn read_round(&self, held: &[HoldScope], window: i64) -> Result<RoundRows, OutboxError> {
         let (mut tenants, mut key_tenants, mut keys) = (Vec::new(), Vec::new(), Vec::new());
         let mut sequences = Vec::new();
         for scope in held {
             match scope {
-                Scope::Tenant(tenant) => tenants.push(tenant.as_str()),
-                Scope::Key(tenant, key) => {
+                HoldScope::Tenant(tenant) => tenants.push(tenant.as_str()),
+                HoldScope::Key(tenant, key) => {
                     key_tenants.push(tenant.as_str());
                     keys.push(key.as_str());
                 }
-                Scope::Row(sequence) => sequences.push(*sequence),
+                HoldScope::Row(sequence) => sequences.push(*sequence),
             }
         }
         let parameters: [(&(dyn ToSql + Sync), Type); 8] = [
@@ -137,23 +137,23 @@ impl<'a> Outbox<'a> {
             (&ROUND_BYTES_MAX, Type::INT8),
             (&ROW_BYTES_MAX, Type::INT8),
         ];
-        let mut round = Round::default();
+        let mut round = RoundRows::default();
         for row in self.query(include_str!("next_rows.sql"), &parameters).await? {
             let sequence: i64 = row.try_get("sequence")?;
             let bytes: i64 = row.try_get("bytes")?;
             round.scanned = row.try_get("scanned")?;
             if bytes > ROW_BYTES_MAX {
-                let why =
+                let reason =
                     format!("FIELD_INVALID: the row must be at most {ROW_BYTES_MAX} bytes, got {bytes}");
-                round.invalid.push((sequence, why));
+                round.invalid.push((sequence, reason));
                 continue;
             }
-            let attributes = match attributes(row.try_get("attributes")?) {
+            let attributes = match parse_attributes(row.try_get("attributes")?) {
                 Ok(attributes) => attributes,
-                Err(why) => {
+                Err(reason) => {
                     round
                         .invalid
-                        .push((sequence, format!("FIELD_INVALID: attributes: {why}")));
+                        .push((sequence, format!("FIELD_INVALID: attributes: {reason}")));
                     continue;
                 }
             };
@@ -166,7 +166,7 @@ impl<'a> Outbox<'a> {
                 attributes: attributes.into_iter().collect(),
                 ..NewEvent::default()
             };
-            round.rows.push(Row {
+            round.rows.push(OutboxRow {
                 sequence,
                 bytes,
                 event,
@@ -184,18 +184,18 @@ impl<'a> Outbox<'a> {
     pub(super) async fn reject(&self, rows: &[(i64, String)]) -> Result<(), OutboxError> {
         let sequences: Vec<i64> = rows.iter().map(|(sequence, _)| *sequence).collect();
         // Escape the errors to ASCII, because the database's encoding may be unable to store other characters.
-        let errors: Vec<String> = rows.iter().map(|(_, error)| ascii(error)).collect();
+        let errors: Vec<String> = rows.iter().map(|(_, error)| escape_non_ascii(error)).collect();
         let parameters: [(&(dyn ToSql + Sync), Type); 2] =
             [(&sequences, Type::INT8_ARRAY), (&errors, Type::TEXT_ARRAY)];
         self.query(REJECT, &parameters).await.map(drop)
     }
 
-    pub(super) async fn backlog(&self) -> Result<Option<Backlog>, OutboxError> {
+    pub(super) async fn backlog(&self) -> Result<Option<OutboxBacklog>, OutboxError> {
         let rows = self.query(BACKLOG, &[]).await?;
         let Some(row) = rows.first() else {
             return Ok(None);
         };
-        Ok(Some(Backlog {
+        Ok(Some(OutboxBacklog {
             oldest_seconds: row.try_get(0)?,
             rejected_rows: row.try_get(1)?,
         }))
@@ -206,14 +206,14 @@ impl<'a> Outbox<'a> {
         template: &str,
         parameters: &[(&(dyn ToSql + Sync), Type)],
     ) -> Result<Vec<tokio_postgres::Row>, OutboxError> {
-        let sql = self.table.sql(template);
+        let sql = self.table.render_sql(template);
         let rows = Box::pin(self.connection.client.query_typed(&sql, parameters));
-        Ok(timeout(RESPONSE_WITHIN, rows).await??)
+        Ok(timeout(RESPONSE_TIMEOUT, rows).await??)
     }
 }
 
-/// Parses the column `attributes`.
-fn attributes(text: Option<&str>) -> Result<Vec<(String, String)>, String> {
+/// Parses the column `parse_attributes`.
+fn parse_attributes(text: Option<&str>) -> Result<Vec<(String, String)>, String> {
     let Some(text) = text.filter(|text| *text != "null") else {
         return Ok(Vec::new());
     };
@@ -225,7 +225,7 @@ fn attributes(text: Option<&str>) -> Result<Vec<(String, String)>, String> {
     pairs.collect()
 }
 
-fn ascii(text: &str) -> String {
+fn escape_non_ascii(text: &str) -> String {
     let mut escaped = String::new();
     for character in text.chars() {
         match character {

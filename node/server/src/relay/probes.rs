@@ -12,7 +12,7 @@ use axum::response::IntoResponse;
 use axum::routing::get;
 use tokio::net::TcpListener;
 
-use crate::relay::outbox::Backlog;
+use crate::relay::outbox::OutboxBacklog;
 
 /// What the endpoints report.
 #[derive(Clone, Copy, Debug)]
@@ -23,14 +23,14 @@ pub(super) struct RelayState {
     pub(super) problem: Option<&'static str>,
     pub(super) published_rows: usize,
     /// The last measurement of the table, and when it was taken.
-    pub(super) backlog: Option<(Backlog, Instant)>,
+    pub(super) backlog: Option<(OutboxBacklog, Instant)>,
 }
 
 /// The state that the relay shares with its endpoints.
 #[derive(Clone, Debug)]
-pub(super) struct Probes(Arc<Mutex<RelayState>>);
+pub(super) struct ProbeServer(Arc<Mutex<RelayState>>);
 
-impl Default for Probes {
+impl Default for ProbeServer {
     fn default() -> Self {
         Self(Arc::new(Mutex::new(RelayState {
             active: false,
@@ -41,13 +41,13 @@ impl Default for Probes {
     }
 }
 
-impl Probes {
+impl ProbeServer {
     /// Serves the endpoints in the background until the process exits.
     pub(super) async fn serve(&self, address: SocketAddr) -> io::Result<()> {
         let listener = TcpListener::bind(address).await?;
         let router = Router::new()
-            .route("/healthz", get(health))
-            .route("/metrics", get(metrics))
+            .route("/healthz", get(handle_health))
+            .route("/metrics", get(handle_metrics))
             .with_state(self.clone());
         tokio::spawn(async move { axum::serve(listener, router).await });
         Ok(())
@@ -58,13 +58,13 @@ impl Probes {
         change(&mut state);
     }
 
-    fn current(&self) -> RelayState {
+    fn snapshot(&self) -> RelayState {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-async fn health(State(probes): State<Probes>) -> (StatusCode, String) {
-    let state = probes.current();
+async fn handle_health(State(probes): State<ProbeServer>) -> (StatusCode, String) {
+    let state = probes.snapshot();
     match state.problem {
         Some(problem) => (StatusCode::SERVICE_UNAVAILABLE, format!("{problem}\n")),
         None if state.active => (StatusCode::OK, "active\n".to_owned()),
@@ -72,8 +72,8 @@ async fn health(State(probes): State<Probes>) -> (StatusCode, String) {
     }
 }
 
-async fn metrics(State(probes): State<Probes>) -> impl IntoResponse {
-    let state = probes.current();
+async fn handle_metrics(State(probes): State<ProbeServer>) -> impl IntoResponse {
+    let state = probes.snapshot();
     let mut text = String::new();
     let mut add = |name: &str, help: &str, value: f64| {
         let kind = if name.ends_with("_total") {

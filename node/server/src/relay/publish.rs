@@ -9,39 +9,39 @@ use pushrail_api::{Client, failure};
 use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Status};
 
-use crate::relay::holds::Scope;
-use crate::relay::outbox::Row;
+use crate::relay::holds::HoldScope;
+use crate::relay::outbox::OutboxRow;
 
 /// The maximum rows and bytes of one call. Both leave a margin below a node's limits.
 const BATCH_ROWS_MAX: usize = 250;
 const BATCH_BYTES_MAX: i64 = 3 * 1024 * 1024;
 /// The time limit for a round's calls. The database closes a session that is idle for 30 s.
-const PUBLISH_WITHIN: Duration = Duration::from_secs(20);
+const PUBLISH_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What happens to a row after a call.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(super) enum RowOutcome {
     /// The event was acknowledged, so the row is deleted.
     Published,
     /// No retry can succeed, so the row keeps this error.
     Rejected(String),
     /// These rows wait, for the cluster's suggested delay if there is one, while other rows continue.
-    Held(Scope, Option<Duration>, String),
+    Held(HoldScope, Option<Duration>, String),
     /// The error affects all rows, so the relay pauses.
     Unavailable(String),
 }
 
 /// Publishes rows, and returns the outcome of each.
-pub(super) async fn publish<'a>(client: &Client, rows: &'a [Row]) -> Vec<(&'a Row, Outcome)> {
-    let until = Instant::now() + PUBLISH_WITHIN;
-    let calls = batches(rows)
+pub(super) async fn publish<'a>(client: &Client, rows: &'a [OutboxRow]) -> Vec<(&'a OutboxRow, RowOutcome)> {
+    let until = Instant::now() + PUBLISH_TIMEOUT;
+    let calls = split_into_batches(rows)
         .into_iter()
         .map(|batch| publish_batch(client, batch, until));
     join_all(calls).await.into_iter().flatten().collect()
 }
 
-fn batches(rows: &[Row]) -> Vec<Vec<&Row>> {
-    let mut batches: Vec<Vec<&Row>> = Vec::new();
+fn split_into_batches(rows: &[OutboxRow]) -> Vec<Vec<&OutboxRow>> {
+    let mut batches: Vec<Vec<&OutboxRow>> = Vec::new();
     let mut bytes = 0;
     for row in rows {
         bytes += row.bytes;
@@ -56,20 +56,24 @@ fn batches(rows: &[Row]) -> Vec<Vec<&Row>> {
     batches
 }
 
-async fn publish_batch<'a>(client: &Client, batch: Vec<&'a Row>, until: Instant) -> Vec<(&'a Row, Outcome)> {
-    let result = call(client, &batch, until).await;
+async fn publish_batch<'a>(
+    client: &Client,
+    batch: Vec<&'a OutboxRow>,
+    until: Instant,
+) -> Vec<(&'a OutboxRow, RowOutcome)> {
+    let result = call_publish(client, &batch, until).await;
     if !matches!(&result, Err(status) if status.code() == Code::PermissionDenied) {
-        return outcomes(&batch, &result);
+        return row_outcomes(&batch, &result);
     }
     // A node denies the whole batch if the API key lacks access to one of its tenants. A call for each tenant shows
     // which tenants have to wait.
-    let mut tenants: BTreeMap<&str, Vec<&Row>> = BTreeMap::new();
+    let mut tenants: BTreeMap<&str, Vec<&OutboxRow>> = BTreeMap::new();
     for row in batch {
         tenants.entry(&row.event.tenant).or_default().push(row);
     }
     let mut all = Vec::new();
     for rows in tenants.values() {
-        all.extend(outcomes(rows, &call(client, rows, until).await));
+        all.extend(row_outcomes(rows, &call_publish(client, rows, until).await));
     }
     all
 }
@@ -77,10 +81,10 @@ async fn publish_batch<'a>(client: &Client, batch: Vec<&'a Row>, until: Instant)
 /// The result of a call: the error of the whole call, or the error of each event that has one.
 type CallResult = Result<Vec<Option<Status>>, Box<Status>>;
 
-async fn call(client: &Client, rows: &[&Row], until: Instant) -> CallResult {
+async fn call_publish(client: &Client, rows: &[&OutboxRow], until: Instant) -> CallResult {
     let events = rows.iter().map(|row| row.event.clone()).collect();
     let response = Box::pin(client.publish_batch(PublishBatchRequest { events }));
-    let unavailable = |why: &str| Box::new(Status::unavailable(why));
+    let unavailable = |reason: &str| Box::new(Status::unavailable(reason));
     let results = match timeout_at(until, response).await {
         Ok(Ok(response)) if response.results.len() == rows.len() => response.results,
         Ok(Ok(_)) => {
@@ -94,7 +98,7 @@ async fn call(client: &Client, rows: &[&Row], until: Instant) -> CallResult {
         }
         Err(_) => return Err(unavailable("the cluster did not respond in time")),
     };
-    let errors = results.into_iter().map(|one| match one.result {
+    let errors = results.into_iter().map(|item| match item.result {
         Some(publish_result::Result::Accepted(_)) => None,
         Some(publish_result::Result::Error(error)) => Some(failure::from_message(&error)),
         None => Some(Status::unknown("the node returned no result for this event")),
@@ -102,35 +106,35 @@ async fn call(client: &Client, rows: &[&Row], until: Instant) -> CallResult {
     Ok(errors.collect())
 }
 
-fn outcomes<'a>(rows: &[&'a Row], result: &CallResult) -> Vec<(&'a Row, Outcome)> {
-    let outcome = |index: usize, row: &Row| match result {
+fn row_outcomes<'a>(rows: &[&'a OutboxRow], result: &CallResult) -> Vec<(&'a OutboxRow, RowOutcome)> {
+    let outcome = |index: usize, row: &OutboxRow| match result {
         Ok(errors) => match &errors[index] {
-            None => Outcome::Published,
+            None => RowOutcome::Published,
             Some(status) if matches!(status.code(), Code::InvalidArgument | Code::AlreadyExists) => {
                 // The event's position in the batch means nothing to the reader of the table.
-                Outcome::Rejected(describe(status).replace(&format!("events[{index}]."), ""))
+                RowOutcome::Rejected(describe_status(status).replace(&format!("events[{index}]."), ""))
             }
-            Some(status) => transient(row, status),
+            Some(status) => classify_transient_error(row, status),
         },
         // The error of a whole call does not prove that any single row is invalid.
-        Err(status) if failure::reason(status).is_some() => transient(row, status),
-        Err(status) => Outcome::Unavailable(describe(status)),
+        Err(status) if failure::reason(status).is_some() => classify_transient_error(row, status),
+        Err(status) => RowOutcome::Unavailable(describe_status(status)),
     };
     let rows = rows.iter().enumerate();
     rows.map(|(index, row)| (*row, outcome(index, row))).collect()
 }
 
 /// Decides which rows wait after an error that a retry may fix.
-fn transient(row: &Row, status: &Status) -> Outcome {
+fn classify_transient_error(row: &OutboxRow, status: &Status) -> RowOutcome {
     let (tenant, key, error) = (
         row.event.tenant.clone(),
         &row.event.ordering_key,
-        describe(status),
+        describe_status(status),
     );
     match failure::reason(status).unwrap_or_default().as_str() {
-        "QUOTA_EXCEEDED" => Outcome::Held(Scope::Tenant(tenant), failure::retry_after(status), error),
+        "QUOTA_EXCEEDED" => RowOutcome::Held(HoldScope::Tenant(tenant), failure::retry_after(status), error),
         "TENANT_NOT_FOUND" | "TENANT_DELETING" | "NOT_ALLOWED" => {
-            Outcome::Held(Scope::Tenant(tenant), None, error)
+            RowOutcome::Held(HoldScope::Tenant(tenant), None, error)
         }
         "NO_QUORUM"
         | "CLUSTER_NOT_FORMED"
@@ -140,13 +144,13 @@ fn transient(row: &Row, status: &Status) -> Outcome {
         | "TLS_REQUIRED"
         | "API_KEY_REQUIRED"
         | "API_KEY_INVALID"
-        | "API_KEYS_UNCONFIRMED" => Outcome::Unavailable(error),
-        _ if key.is_empty() => Outcome::Held(Scope::Row(row.sequence), None, error),
-        _ => Outcome::Held(Scope::Key(tenant, key.clone()), None, error),
+        | "API_KEYS_UNCONFIRMED" => RowOutcome::Unavailable(error),
+        _ if key.is_empty() => RowOutcome::Held(HoldScope::Row(row.sequence), None, error),
+        _ => RowOutcome::Held(HoldScope::Key(tenant, key.clone()), None, error),
     }
 }
 
-fn describe(status: &Status) -> String {
+fn describe_status(status: &Status) -> String {
     match failure::reason(status) {
         Some(reason) => format!("{reason}: {}", status.message()),
         None => status.message().to_owned(),
@@ -162,13 +166,13 @@ mod tests {
 
     use super::*;
 
-    fn row(sequence: i64, key: &str, bytes: i64) -> Row {
+    fn row(sequence: i64, key: &str, bytes: i64) -> OutboxRow {
         let event = NewEvent {
             tenant: "acme".to_owned(),
             ordering_key: key.to_owned(),
             ..NewEvent::default()
         };
-        Row {
+        OutboxRow {
             sequence,
             bytes,
             event,
@@ -182,41 +186,46 @@ mod tests {
     }
 
     #[test]
-    fn a_transient_error_holds_back_as_few_rows_as_possible() {
-        let scope =
-            |key: &str, reason: &str| match transient(&row(7, key, 1), &status(Code::Unavailable, reason)) {
-                Outcome::Held(scope, ..) => Some(scope),
-                Outcome::Published | Outcome::Rejected(_) | Outcome::Unavailable(_) => None,
-            };
+    fn transient_error_holds_narrowest_scope() {
+        let scope = |key: &str, reason: &str| match classify_transient_error(
+            &row(7, key, 1),
+            &status(Code::Unavailable, reason),
+        ) {
+            RowOutcome::Held(scope, ..) => Some(scope),
+            RowOutcome::Published | RowOutcome::Rejected(_) | RowOutcome::Unavailable(_) => None,
+        };
 
-        assert_eq!(scope("", "NODE_BUSY"), Some(Scope::Row(7)));
+        assert_eq!(scope("", "NODE_BUSY"), Some(HoldScope::Row(7)));
         assert_eq!(
             scope("k", "NODE_BUSY"),
-            Some(Scope::Key("acme".to_owned(), "k".to_owned()))
+            Some(HoldScope::Key("acme".to_owned(), "k".to_owned()))
         );
         assert_eq!(
             scope("k", "QUOTA_EXCEEDED"),
-            Some(Scope::Tenant("acme".to_owned()))
+            Some(HoldScope::Tenant("acme".to_owned()))
         );
         assert_eq!(scope("k", "NO_QUORUM"), None);
     }
 
     #[test]
-    fn only_an_error_for_the_event_itself_rejects_a_row() {
+    fn only_per_event_error_rejects_row() {
         let (row, invalid) = (row(7, "", 1), status(Code::InvalidArgument, "FIELD_INVALID"));
 
-        let single = outcomes(&[&row], &Ok(vec![Some(invalid.clone())]));
-        let whole = outcomes(&[&row], &Err(Box::new(invalid)));
+        let single = row_outcomes(&[&row], &Ok(vec![Some(invalid.clone())]));
+        let whole = row_outcomes(&[&row], &Err(Box::new(invalid)));
 
-        assert_eq!(single[0].1, Outcome::Rejected("FIELD_INVALID: failed".to_owned()));
-        assert!(matches!(whole[0].1, Outcome::Held(..)), "{whole:?}");
+        assert_eq!(
+            single[0].1,
+            RowOutcome::Rejected("FIELD_INVALID: failed".to_owned())
+        );
+        assert!(matches!(whole[0].1, RowOutcome::Held(..)), "{whole:?}");
     }
 
     #[test]
-    fn a_batch_is_limited_by_rows_and_by_bytes() {
+    fn batches_respect_row_and_byte_limits() {
         let lengths = |count: i64, bytes: i64| {
-            let rows: Vec<Row> = (0..count).map(|sequence| row(sequence, "", bytes)).collect();
-            batches(&rows).iter().map(Vec::len).collect::<Vec<_>>()
+            let rows: Vec<OutboxRow> = (0..count).map(|sequence| row(sequence, "", bytes)).collect();
+            split_into_batches(&rows).iter().map(Vec::len).collect::<Vec<_>>()
         };
 
         assert_eq!(lengths(501, 1), [250, 250, 1]);

@@ -11,12 +11,12 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-use crate::relay::database::Database;
-use crate::relay::holds::{Holds, Scope};
-use crate::relay::outbox::{Outbox, OutboxError, ROUND_ROWS_MAX, Round};
-use crate::relay::probes::Probes;
-use crate::relay::publish::{Outcome, publish};
-use crate::relay::table::Table;
+use crate::relay::database::DatabaseConfig;
+use crate::relay::holds::{HoldScope, RetryHolds};
+use crate::relay::outbox::{Outbox, OutboxError, ROUND_ROWS_MAX, RoundRows};
+use crate::relay::probes::ProbeServer;
+use crate::relay::publish::{RowOutcome, publish};
+use crate::relay::table::TableName;
 
 /// How often the relay polls an idle table or the lock, measures the backlog, and retries after an outage.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -28,9 +28,9 @@ const DEEP_SCAN_PAUSE: u32 = 4;
 /// A relay for one table.
 pub(super) struct Relay<'a> {
     pub(super) client: &'a Client,
-    pub(super) database: &'a Database,
-    pub(super) table: &'a Table,
-    pub(super) probes: &'a Probes,
+    pub(super) database: &'a DatabaseConfig,
+    pub(super) table: &'a TableName,
+    pub(super) probes: &'a ProbeServer,
     pub(super) stop: &'a CancellationToken,
 }
 
@@ -52,8 +52,8 @@ impl Relay<'_> {
     async fn run_connection(&self) -> Result<(), OutboxError> {
         let outbox = Outbox::open(self.database, self.table).await?;
         info!("connected to the database, and waiting for the lock");
-        while !outbox.lock().await? {
-            self.measure(&outbox).await?;
+        while !outbox.try_lock().await? {
+            self.measure_backlog(&outbox).await?;
             self.probes.update(|state| state.problem = None);
             self.pause().await;
             if self.stop.is_cancelled() {
@@ -62,21 +62,22 @@ impl Relay<'_> {
         }
         info!("this relay is now active");
         self.probes.update(|state| state.active = true);
-        let mut holds = Holds::default();
+        let mut holds = RetryHolds::default();
         let (mut measure_at, mut deep_scan_at) = (Instant::now(), Instant::now());
         while !self.stop.is_cancelled() {
             if Instant::now() >= measure_at {
-                self.measure(&outbox).await?;
+                self.measure_backlog(&outbox).await?;
                 measure_at = Instant::now() + INTERVAL;
             }
-            let round = read(&outbox, &holds.current(Instant::now()), &mut deep_scan_at).await?;
+            let round =
+                read_next_round(&outbox, &holds.held_scopes(Instant::now()), &mut deep_scan_at).await?;
             if round.scanned > 0 {
-                self.relay(&outbox, round, &mut holds).await?;
+                self.relay_round(&outbox, round, &mut holds).await?;
                 continue;
             }
             self.probes.update(|state| state.problem = None);
             tokio::select! {
-                () = outbox.changed() => {}
+                () = outbox.wait_for_change() => {}
                 () = self.pause() => {}
             }
         }
@@ -84,28 +85,33 @@ impl Relay<'_> {
     }
 
     /// Publishes a round, and records its outcomes in the table and in `holds`.
-    async fn relay(&self, outbox: &Outbox<'_>, round: Round, holds: &mut Holds) -> Result<(), OutboxError> {
+    async fn relay_round(
+        &self,
+        outbox: &Outbox<'_>,
+        round: RoundRows,
+        holds: &mut RetryHolds,
+    ) -> Result<(), OutboxError> {
         let outcomes = publish(self.client, &round.rows).await;
         let (mut published, mut rejected) = (Vec::new(), round.invalid);
         let (mut newly_held, mut unavailable) = (None, None);
         let now = Instant::now();
         // Order: release before holding, because a tenant can reach its quota in the middle of a round.
         for (row, outcome) in &outcomes {
-            if *outcome == Outcome::Published {
+            if *outcome == RowOutcome::Published {
                 holds.release(&row.event.tenant, &row.event.ordering_key);
             }
         }
         for (row, outcome) in outcomes {
             let sequence = row.sequence;
             match outcome {
-                Outcome::Published => published.push(sequence),
-                Outcome::Rejected(error) => rejected.push((sequence, error)),
-                Outcome::Held(scope, delay, error) => {
+                RowOutcome::Published => published.push(sequence),
+                RowOutcome::Rejected(error) => rejected.push((sequence, error)),
+                RowOutcome::Held(scope, delay, error) => {
                     if holds.hold(scope, delay, now) {
                         newly_held = Some((sequence, error));
                     }
                 }
-                Outcome::Unavailable(error) => unavailable = Some(error),
+                RowOutcome::Unavailable(error) => unavailable = Some(error),
             }
         }
         if !published.is_empty() {
@@ -132,7 +138,7 @@ impl Relay<'_> {
         Ok(())
     }
 
-    async fn measure(&self, outbox: &Outbox<'_>) -> Result<(), OutboxError> {
+    async fn measure_backlog(&self, outbox: &Outbox<'_>) -> Result<(), OutboxError> {
         let backlog = outbox.backlog().await?;
         self.probes
             .update(|state| state.backlog = backlog.map(|backlog| (backlog, Instant::now())));
@@ -147,14 +153,18 @@ impl Relay<'_> {
 
 /// Reads the next round from the start of the table. If a few ordering keys fill that part, a deep scan also finds the
 /// rows behind them, which would otherwise wait until those keys have been published one row at a time.
-async fn read(outbox: &Outbox<'_>, held: &[Scope], deep_scan_at: &mut Instant) -> Result<Round, OutboxError> {
-    let round = outbox.read(held, ROUND_ROWS_MAX).await?;
+async fn read_next_round(
+    outbox: &Outbox<'_>,
+    held: &[HoldScope],
+    deep_scan_at: &mut Instant,
+) -> Result<RoundRows, OutboxError> {
+    let round = outbox.read_round(held, ROUND_ROWS_MAX).await?;
     let chosen = i64::try_from(round.rows.len()).unwrap_or(i64::MAX);
     let start = Instant::now();
     if round.scanned < ROUND_ROWS_MAX || chosen >= ROUND_ROWS_MAX / 2 || start < *deep_scan_at {
         return Ok(round);
     }
-    let round = outbox.read(held, DEEP_SCAN_ROWS).await?;
+    let round = outbox.read_round(held, DEEP_SCAN_ROWS).await?;
     *deep_scan_at = Instant::now() + start.elapsed() * DEEP_SCAN_PAUSE;
     Ok(round)
 }

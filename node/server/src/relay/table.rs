@@ -5,9 +5,9 @@ const NAME_BYTES_MAX: usize = 63;
 
 /// A table name with an optional schema.
 #[derive(Clone, Debug)]
-pub(super) struct Table(String);
+pub(super) struct TableName(String);
 
-impl Table {
+impl TableName {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let is_name = |name: &str| {
             (1..=NAME_BYTES_MAX).contains(&name.len())
@@ -24,7 +24,7 @@ impl Table {
     }
 
     /// Replaces `{table}` in `template` with the quoted name.
-    pub(super) fn sql(&self, template: &str) -> String {
+    pub(super) fn render_sql(&self, template: &str) -> String {
         template.replace("{table}", &format!("\"{}\"", self.0.replace('.', "\".\"")))
     }
 
@@ -41,24 +41,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_plain_name_with_an_optional_schema_is_accepted() {
-        let table = Table::parse("app.Outbox").unwrap();
+    fn accepts_only_plain_or_qualified_names() {
+        let table = TableName::parse("app.Outbox").unwrap();
 
-        assert_eq!(table.sql("FROM {table}"), r#"FROM "app"."Outbox""#);
+        assert_eq!(table.render_sql("FROM {table}"), r#"FROM "app"."Outbox""#);
         assert_eq!(table.channel(), "Outbox");
         for invalid in ["", "a.", "a.b.c", "a\"b", "a'b", "a b", &"a".repeat(64)] {
-            assert!(Table::parse(invalid).is_err(), "{invalid}");
+            assert!(TableName::parse(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn no_fuzzed_name_escapes_its_quotes() {
+    fn fuzzed_name_never_escapes_quotes() {
         let fuzzer = Fuzzer::new(["pushrail_outbox", "app.Outbox"]).tokens(["\"", "'", "\\", "$$", "."]);
         fuzzer.run_text(|text| {
-            let Ok(table) = Table::parse(text) else {
+            let Ok(table) = TableName::parse(text) else {
                 return;
             };
-            let quoted = table.sql("{table}");
+            let quoted = table.render_sql("{table}");
             let names: Vec<&str> = quoted.split('"').skip(1).step_by(2).collect();
             assert_eq!(names.join("."), text);
             assert!(names.len() <= 2 && !quoted.contains(['\'', '\\', '$', '\0']));

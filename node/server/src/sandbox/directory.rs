@@ -18,7 +18,7 @@ use crate::sandbox::SandboxError;
 /// The number of nodes.
 pub(super) const NODES: usize = 3;
 /// The file in which a sandbox started with `--keep` saves its ports for the next start.
-const NOTE: &str = "sandbox.json";
+const PORTS_FILE: &str = "sandbox.json";
 
 /// A node's ports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,52 +30,52 @@ pub(super) struct NodePorts {
 
 /// The ports of the receiver and of all nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Ports {
+pub(super) struct SandboxPorts {
     pub(super) page: u16,
     pub(super) nodes: [NodePorts; NODES],
 }
 
 /// The sandbox's data directory, and the ports that its nodes and receiver use.
 #[derive(Debug)]
-pub(super) struct Directory {
+pub(super) struct SandboxDir {
     pub(super) path: PathBuf,
-    pub(super) ports: Ports,
+    pub(super) ports: SandboxPorts,
     // The guard that deletes a temporary directory, or `None` if the user chose the directory with `--keep`.
     temporary: Option<TempDir>,
 }
 
-impl Directory {
+impl SandboxDir {
     /// Creates a temporary directory.
-    pub(super) fn temporary() -> Result<Self, SandboxError> {
-        let made = tempfile::Builder::new().prefix("pushrail-sandbox-").tempdir();
-        let directory = made.map_err(|source| SandboxError::Directory {
+    pub(super) fn create_temporary() -> Result<Self, SandboxError> {
+        let created = tempfile::Builder::new().prefix("pushrail-sandbox-").tempdir();
+        let directory = created.map_err(|source| SandboxError::Directory {
             path: std::env::temp_dir(),
             source,
         })?;
         Ok(Self {
             path: directory.path().to_owned(),
-            ports: free()?,
+            ports: find_free_ports()?,
             temporary: Some(directory),
         })
     }
 
     /// Opens the directory given with `--keep`. It must be new, be empty, or come from an earlier sandbox.
-    pub(super) fn kept(path: &Path) -> Result<Self, SandboxError> {
+    pub(super) fn open_persistent(path: &Path) -> Result<Self, SandboxError> {
         let failed = |source| SandboxError::Directory {
             path: path.to_owned(),
             source,
         };
         fs::create_dir_all(path).map_err(failed)?;
-        let note = path.join(NOTE);
+        let note = path.join(PORTS_FILE);
         let ports = match fs::read(&note) {
             Ok(text) => serde_json::from_slice(&text).map_err(|error| failed(io::Error::other(error)))?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 if fs::read_dir(path).map_err(failed)?.next().is_some() {
-                    return Err(SandboxError::Foreign {
+                    return Err(SandboxError::ForeignDirectory {
                         path: path.to_owned(),
                     });
                 }
-                let ports = free()?;
+                let ports = find_free_ports()?;
                 let text = serde_json::to_vec(&ports).map_err(|error| failed(io::Error::other(error)))?;
                 fs::write(&note, text).map_err(failed)?;
                 ports
@@ -90,7 +90,7 @@ impl Directory {
     }
 
     /// Whether the directory was given with `--keep`, and so is not deleted on exit.
-    pub(super) fn is_kept(&self) -> bool {
+    pub(super) fn is_persistent(&self) -> bool {
         self.temporary.is_none()
     }
 
@@ -130,14 +130,14 @@ impl Directory {
     }
 }
 
-fn free() -> Result<Ports, SandboxError> {
+fn find_free_ports() -> Result<SandboxPorts, SandboxError> {
     let found = ports::find_free(3 * NODES + 1)?;
     let nodes = std::array::from_fn(|node| NodePorts {
         client: found[3 * node],
         peer: found[3 * node + 1],
         http: found[3 * node + 2],
     });
-    Ok(Ports {
+    Ok(SandboxPorts {
         page: found[3 * NODES],
         nodes,
     })
@@ -148,30 +148,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_kept_place_is_found_again_with_its_ports() {
+    fn persistent_directory_reuses_ports() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("kept");
 
-        let first = Directory::kept(&path).unwrap();
+        let first = SandboxDir::open_persistent(&path).unwrap();
         let ports = first.ports.clone();
         first.remove_temporary().unwrap();
 
-        assert_eq!(Directory::kept(&path).unwrap().ports, ports);
+        assert_eq!(SandboxDir::open_persistent(&path).unwrap().ports, ports);
     }
 
     #[test]
-    fn a_directory_of_something_else_is_left_alone() {
+    fn rejects_directory_with_other_data() {
         let directory = tempfile::tempdir().unwrap();
         fs::write(directory.path().join("thesis.txt"), "years of work").unwrap();
 
-        let refused = Directory::kept(directory.path()).unwrap_err();
+        let rejected = SandboxDir::open_persistent(directory.path()).unwrap_err();
 
-        assert!(refused.to_string().contains("empty"), "{refused}");
+        assert!(rejected.to_string().contains("empty"), "{rejected}");
     }
 
     #[test]
-    fn a_temporary_place_is_gone_when_it_is_left() {
-        let directory = Directory::temporary().unwrap();
+    fn temporary_directory_is_removed() {
+        let directory = SandboxDir::create_temporary().unwrap();
         let path = directory.path.clone();
         fs::write(path.join("file"), "").unwrap();
 

@@ -5,14 +5,14 @@ use std::path::Path;
 use pushrail_cli::ports::loopback;
 use serde_json::{Value, json};
 
-use crate::sandbox::directory::Directory;
-use crate::sandbox::receiver::Receiver;
+use crate::sandbox::directory::SandboxDir;
+use crate::sandbox::receiver::WebhookReceiver;
 use crate::sandbox::setup::{DESTINATION, PATTERN, TENANT};
 
 /// Returns the message that the sandbox prints once it has started.
-pub(super) fn begin(directory: &Directory, receiver: &Receiver) -> String {
-    let servers = servers(directory).join(",");
-    let (page, hooks) = (receiver.page(), receiver.hooks());
+pub(super) fn startup_message(directory: &SandboxDir, receiver: &WebhookReceiver) -> String {
+    let servers = grpc_servers(directory).join(",");
+    let (page, hooks) = (receiver.page_url(), receiver.webhook_url());
     let nodes: String = (1..)
         .zip(&directory.ports.nodes)
         .map(|(number, node)| {
@@ -24,7 +24,7 @@ pub(super) fn begin(directory: &Directory, receiver: &Receiver) -> String {
     let http = http_servers.first().cloned().unwrap_or_default();
     let http_servers = http_servers.join(",");
     let path = directory.path.display();
-    let data = if directory.is_kept() {
+    let data = if directory.is_persistent() {
         format!("{path}, kept on exit")
     } else {
         format!("{path}, deleted on exit")
@@ -58,23 +58,23 @@ Press Ctrl-C to stop.
 }
 
 /// Returns the sandbox's addresses and settings as JSON, which `-o json` prints once the sandbox has started.
-pub(super) fn as_json(directory: &Directory, receiver: &Receiver) -> Value {
+pub(super) fn startup_json(directory: &SandboxDir, receiver: &WebhookReceiver) -> Value {
     let http = http_servers(directory);
     json!({
         "console": http.first().map(|address| format!("http://{address}/console")),
-        "page": receiver.page(),
-        "hooks": receiver.hooks(),
-        "servers": servers(directory),
+        "page": receiver.page_url(),
+        "hooks": receiver.webhook_url(),
+        "servers": grpc_servers(directory),
         "http": http,
         "tenant": TENANT,
         "destination": DESTINATION,
         "directory": directory.path.display().to_string(),
-        "kept": directory.is_kept(),
+        "kept": directory.is_persistent(),
     })
 }
 
 /// Returns the message that the sandbox prints when it exits.
-pub(super) fn end(path: &Path, kept: bool) -> String {
+pub(super) fn exit_message(path: &Path, kept: bool) -> String {
     let path = path.display();
     if kept {
         format!("stopped; to continue with this data, run: pushrail sandbox --keep {path}\n")
@@ -83,12 +83,12 @@ pub(super) fn end(path: &Path, kept: bool) -> String {
     }
 }
 
-fn servers(directory: &Directory) -> Vec<String> {
+fn grpc_servers(directory: &SandboxDir) -> Vec<String> {
     let nodes = directory.ports.nodes.iter();
     nodes.map(|node| loopback(node.client).to_string()).collect()
 }
 
-fn http_servers(directory: &Directory) -> Vec<String> {
+fn http_servers(directory: &SandboxDir) -> Vec<String> {
     let nodes = directory.ports.nodes.iter();
     nodes.map(|node| loopback(node.http).to_string()).collect()
 }

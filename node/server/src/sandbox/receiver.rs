@@ -22,40 +22,40 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use url::form_urlencoded;
 
-use crate::sandbox::requests::{Answer, Requests};
+use crate::sandbox::requests::{RequestLog, ResponseMode};
 
 /// The path for deliveries.
 pub(super) const PATH: &str = "/hooks";
 /// The delay of a slow response. It is noticeable, but below the time limit of an attempt.
-const SLOW: Duration = Duration::from_secs(10);
+const SLOW_RESPONSE_DELAY: Duration = Duration::from_secs(10);
 /// The page's content security policy. It allows only the page's own script, style sheet and API, and forbids embedding
 /// the page in a frame.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
+const CONTENT_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-struct Shared {
+struct ReceiverState {
     address: SocketAddr,
-    received: Mutex<Requests>,
+    received: Mutex<RequestLog>,
     stop: CancellationToken,
 }
 
-impl Shared {
-    fn received(&self) -> MutexGuard<'_, Requests> {
+impl ReceiverState {
+    fn lock_requests(&self) -> MutexGuard<'_, RequestLog> {
         self.received.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// A running receiver.
-pub(super) struct Receiver {
-    shared: Arc<Shared>,
+pub(super) struct WebhookReceiver {
+    shared: Arc<ReceiverState>,
     task: JoinHandle<()>,
 }
 
-impl Receiver {
+impl WebhookReceiver {
     /// Starts the receiver.
     pub(super) async fn start(address: SocketAddr, supervisor: &TaskSupervisor) -> std::io::Result<Self> {
         let listener = TcpListener::bind(address).await?;
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ReceiverState {
             address: listener.local_addr()?,
             received: Mutex::default(),
             stop: CancellationToken::new(),
@@ -74,12 +74,12 @@ impl Receiver {
     }
 
     /// The URL of the page.
-    pub(super) fn page(&self) -> String {
+    pub(super) fn page_url(&self) -> String {
         format!("http://{}/", self.shared.address)
     }
 
     /// The URL for deliveries.
-    pub(super) fn hooks(&self) -> String {
+    pub(super) fn webhook_url(&self) -> String {
         format!("http://{}{PATH}", self.shared.address)
     }
 
@@ -96,99 +96,111 @@ impl Receiver {
     }
 }
 
-fn router(shared: Arc<Shared>) -> Router {
+fn router(shared: Arc<ReceiverState>) -> Router {
     let page = Router::new()
         .route(
             "/",
-            get(async || file("text/html; charset=utf-8", include_str!("page.html"))),
+            get(async || static_file("text/html; charset=utf-8", include_str!("page.html"))),
         )
         .route(
             "/page.js",
-            get(async || file("text/javascript; charset=utf-8", include_str!("page.js"))),
+            get(async || static_file("text/javascript; charset=utf-8", include_str!("page.js"))),
         )
         .route(
             "/page.css",
-            get(async || file("text/css; charset=utf-8", include_str!("page.css"))),
+            get(async || static_file("text/css; charset=utf-8", include_str!("page.css"))),
         )
-        .route("/api/requests", get(requests))
-        .route("/api/answer", post(answer))
-        .layer(middleware::from_fn_with_state(Arc::clone(&shared), only_ours));
+        .route("/api/requests", get(list_requests))
+        .route("/api/answer", post(set_response_mode))
+        .layer(middleware::from_fn_with_state(
+            Arc::clone(&shared),
+            require_own_host,
+        ));
     Router::new()
-        .route(PATH, post(take))
+        .route(PATH, post(receive_delivery))
         .merge(page)
         .with_state(shared)
 }
 
-type Named = [(HeaderName, &'static str); 3];
+type PageHeaders = [(HeaderName, &'static str); 3];
 
-fn typed(content_type: &'static str) -> Named {
+fn page_headers(content_type: &'static str) -> PageHeaders {
     [
         (CONTENT_TYPE, content_type),
-        (CONTENT_SECURITY_POLICY, POLICY),
+        (CONTENT_SECURITY_POLICY, CONTENT_POLICY),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ]
 }
 
-fn file(content_type: &'static str, text: &'static str) -> (Named, &'static str) {
-    (typed(content_type), text)
+fn static_file(content_type: &'static str, text: &'static str) -> (PageHeaders, &'static str) {
+    (page_headers(content_type), text)
 }
 
 /// Rejects requests whose `Host` header is not this receiver's address, to prevent DNS rebinding attacks.
-async fn only_ours(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
+async fn require_own_host(
+    State(shared): State<Arc<ReceiverState>>,
+    request: Request,
+    next: Next,
+) -> Response {
     let host = request.headers().get(HOST).and_then(|host| host.to_str().ok());
     let port = shared.address.port();
-    let ours = [format!("127.0.0.1:{port}"), format!("localhost:{port}")];
-    if host.is_some_and(|host| ours.iter().any(|one| one == host)) {
+    let allowed_hosts = [format!("127.0.0.1:{port}"), format!("localhost:{port}")];
+    if host.is_some_and(|host| allowed_hosts.iter().any(|allowed| allowed == host)) {
         next.run(request).await
     } else {
-        let why = format!("open this page at http://{}/\n", shared.address);
-        (StatusCode::MISDIRECTED_REQUEST, why).into_response()
+        let reason = format!("open this page at http://{}/\n", shared.address);
+        (StatusCode::MISDIRECTED_REQUEST, reason).into_response()
     }
 }
 
-async fn requests(State(shared): State<Arc<Shared>>, uri: Uri) -> Response {
+async fn list_requests(State(shared): State<Arc<ReceiverState>>, uri: Uri) -> Response {
     let query = uri.query().unwrap_or_default();
     let since = form_urlencoded::parse(query.as_bytes())
         .find(|(name, _)| name == "since")
         .and_then(|(_, value)| value.parse().ok())
         .unwrap_or(0);
-    let received = shared.received();
-    match serde_json::to_string(&received.since(since)) {
-        Ok(text) => (typed("application/json"), text).into_response(),
+    let received = shared.lock_requests();
+    match serde_json::to_string(&received.changes_since(since)) {
+        Ok(text) => (page_headers("application/json"), text).into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
     }
 }
 
 #[derive(Deserialize)]
-struct Choice {
-    answer: Answer,
+struct ResponseModeRequest {
+    answer: ResponseMode,
 }
 
-async fn answer(State(shared): State<Arc<Shared>>, headers: HeaderMap, body: Bytes) -> (StatusCode, String) {
+async fn set_response_mode(
+    State(shared): State<Arc<ReceiverState>>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> (StatusCode, String) {
     // Require a JSON content type to prevent cross-site requests. A browser does not let another site send that type
     // without a CORS preflight, which this server never allows.
     let json = headers
         .get(CONTENT_TYPE)
-        .is_some_and(|given| given == "application/json");
+        .is_some_and(|value| value == "application/json");
     if !json {
-        let why = "content-type must be application/json\n".to_owned();
-        return (StatusCode::UNSUPPORTED_MEDIA_TYPE, why);
+        let reason = "content-type must be application/json\n".to_owned();
+        return (StatusCode::UNSUPPORTED_MEDIA_TYPE, reason);
     }
-    match serde_json::from_slice::<Choice>(&body) {
+    match serde_json::from_slice::<ResponseModeRequest>(&body) {
         Ok(choice) => {
-            shared.received().choose(choice.answer);
+            shared.lock_requests().set_response_mode(choice.answer);
             (StatusCode::NO_CONTENT, String::new())
         }
         Err(_) => {
-            let why = "expected {\"answer\": VALUE}, where VALUE is \"200\", \"500\", \"401\" or \"slow\"\n"
-                .to_owned();
-            (StatusCode::BAD_REQUEST, why)
+            let reason =
+                "expected {\"answer\": VALUE}, where VALUE is \"200\", \"500\", \"401\" or \"slow\"\n"
+                    .to_owned();
+            (StatusCode::BAD_REQUEST, reason)
         }
     }
 }
 
-async fn take(
-    State(shared): State<Arc<Shared>>,
+async fn receive_delivery(
+    State(shared): State<Arc<ReceiverState>>,
     headers: HeaderMap,
     body: Bytes,
 ) -> (StatusCode, &'static str) {
@@ -199,12 +211,12 @@ async fn take(
         .map(|(name, value)| (name.to_string(), text(value)))
         .collect();
     let at = jiff::Timestamp::now().to_string();
-    let (number, answer) = shared.received().add(at, event, all, &body);
-    if answer == Answer::Slow {
+    let (number, response) = shared.lock_requests().add(at, event, all, &body);
+    if response == ResponseMode::Slow {
         // Delay the response. If the sandbox stops meanwhile, send the same response immediately.
-        drop(tokio::time::timeout(SLOW, shared.stop.cancelled()).await);
+        drop(tokio::time::timeout(SLOW_RESPONSE_DELAY, shared.stop.cancelled()).await);
     }
-    shared.received().answered(number, answer.status());
-    let status = StatusCode::from_u16(answer.status()).unwrap_or(StatusCode::OK);
+    shared.lock_requests().record_response(number, response.status());
+    let status = StatusCode::from_u16(response.status()).unwrap_or(StatusCode::OK);
     (status, "response from the sandbox's test receiver\n")
 }

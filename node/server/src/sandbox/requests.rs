@@ -6,13 +6,13 @@ use std::collections::VecDeque;
 use serde::{Deserialize, Serialize};
 
 /// The maximum number of requests that are kept.
-const REMEMBERED: usize = 200;
+const REQUESTS_MAX: usize = 200;
 /// The maximum number of bytes of a body that are shown.
 const BODY_SHOWN_BYTES: usize = 16 * 1024;
 
 /// How the receiver responds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Answer {
+pub(super) enum ResponseMode {
     /// Responds with 200, so the event is delivered.
     #[default]
     #[serde(rename = "200")]
@@ -28,7 +28,7 @@ pub(super) enum Answer {
     Slow,
 }
 
-impl Answer {
+impl ResponseMode {
     pub(super) fn status(self) -> u16 {
         match self {
             Self::Ok | Self::Slow => 200,
@@ -40,7 +40,7 @@ impl Answer {
 
 /// A request as the page shows it.
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct Request {
+pub(super) struct ReceivedRequest {
     /// The request's sequence number, starting at 1.
     number: u64,
     /// When the request arrived, in RFC 3339 format.
@@ -57,7 +57,7 @@ pub(super) struct Request {
     bytes: usize,
     /// The response status, or `None` while the response is delayed.
     answered: Option<u16>,
-    /// The value of `Requests::revision` when this request arrived or got its response. Polls use it to find changed
+    /// The value of `RequestLog::revision` when this request arrived or got its response. Polls use it to find changed
     /// requests.
     #[serde(skip)]
     changed: u64,
@@ -65,7 +65,7 @@ pub(super) struct Request {
 
 /// The response to the page's poll.
 #[derive(Debug, Serialize)]
-pub(super) struct Update<'a> {
+pub(super) struct PollResponse<'a> {
     /// The current revision, which the page sends with its next poll to get only later changes.
     revision: u64,
     /// The total number of requests received.
@@ -73,24 +73,24 @@ pub(super) struct Update<'a> {
     /// The number of the oldest request that is kept.
     oldest: u64,
     /// The currently selected response.
-    answer: Answer,
+    answer: ResponseMode,
     /// The requests that arrived or changed since the last poll.
-    requests: Vec<&'a Request>,
+    requests: Vec<&'a ReceivedRequest>,
 }
 
 /// All requests and the selected response.
 #[derive(Debug, Default)]
-pub(super) struct Requests {
-    answer: Answer,
-    requests: VecDeque<Request>,
+pub(super) struct RequestLog {
+    response_mode: ResponseMode,
+    requests: VecDeque<ReceivedRequest>,
     total: u64,
     revision: u64,
 }
 
-impl Requests {
+impl RequestLog {
     /// Sets the response for new requests.
-    pub(super) fn choose(&mut self, answer: Answer) {
-        self.answer = answer;
+    pub(super) fn set_response_mode(&mut self, response: ResponseMode) {
+        self.response_mode = response;
     }
 
     /// Stores a request; returns its number and the response to send.
@@ -100,11 +100,11 @@ impl Requests {
         event: String,
         headers: Vec<(String, String)>,
         body: &[u8],
-    ) -> (u64, Answer) {
+    ) -> (u64, ResponseMode) {
         self.total += 1;
         self.revision += 1;
         let shown = body.get(..BODY_SHOWN_BYTES).unwrap_or(body);
-        self.requests.push_back(Request {
+        self.requests.push_back(ReceivedRequest {
             number: self.total,
             at,
             event,
@@ -115,14 +115,14 @@ impl Requests {
             answered: None,
             changed: self.revision,
         });
-        if self.requests.len() > REMEMBERED {
+        if self.requests.len() > REQUESTS_MAX {
             self.requests.pop_front();
         }
-        (self.total, self.answer)
+        (self.total, self.response_mode)
     }
 
     /// Records the response to a request.
-    pub(super) fn answered(&mut self, number: u64, status: u16) {
+    pub(super) fn record_response(&mut self, number: u64, status: u16) {
         self.revision += 1;
         if let Some(request) = self.requests.iter_mut().find(|request| request.number == number) {
             request.answered = Some(status);
@@ -131,12 +131,12 @@ impl Requests {
     }
 
     /// Returns the requests that have arrived or changed since `revision`.
-    pub(super) fn since(&self, revision: u64) -> Update<'_> {
-        Update {
+    pub(super) fn changes_since(&self, revision: u64) -> PollResponse<'_> {
+        PollResponse {
             revision: self.revision,
             total: self.total,
             oldest: self.requests.front().map_or(0, |request| request.number),
-            answer: self.answer,
+            answer: self.response_mode,
             requests: self
                 .requests
                 .iter()
@@ -150,39 +150,39 @@ impl Requests {
 mod tests {
     use super::*;
 
-    fn add(requests: &mut Requests, body: &[u8]) -> (u64, Answer) {
+    fn add(requests: &mut RequestLog, body: &[u8]) -> (u64, ResponseMode) {
         requests.add("now".to_owned(), "evt_1".to_owned(), Vec::new(), body)
     }
 
     #[test]
-    fn a_request_is_news_when_it_comes_and_when_it_is_answered() {
-        let mut requests = Requests::default();
-        requests.choose(Answer::Refusing);
+    fn poll_reports_arrival_and_response() {
+        let mut requests = RequestLog::default();
+        requests.set_response_mode(ResponseMode::Refusing);
 
-        let (number, answer) = add(&mut requests, b"{}");
-        let came = requests.since(0).revision;
-        requests.answered(number, answer.status());
+        let (number, response) = add(&mut requests, b"{}");
+        let arrival_revision = requests.changes_since(0).revision;
+        requests.record_response(number, response.status());
 
-        let news = requests.since(came);
-        assert_eq!(news.requests.len(), 1);
-        assert_eq!(news.requests[0].answered, Some(401));
-        assert!(requests.since(news.revision).requests.is_empty());
+        let update = requests.changes_since(arrival_revision);
+        assert_eq!(update.requests.len(), 1);
+        assert_eq!(update.requests[0].answered, Some(401));
+        assert!(requests.changes_since(update.revision).requests.is_empty());
     }
 
     #[test]
-    fn neither_requests_nor_bodies_fill_the_memory() {
-        let mut requests = Requests::default();
+    fn request_count_and_body_size_are_bounded() {
+        let mut requests = RequestLog::default();
 
-        for _ in 0..REMEMBERED + 5 {
+        for _ in 0..REQUESTS_MAX + 5 {
             add(&mut requests, &[b'x'; BODY_SHOWN_BYTES + 1]);
         }
 
-        let news = requests.since(0);
+        let update = requests.changes_since(0);
         assert_eq!(
-            (news.requests.len(), news.oldest, news.total),
-            (REMEMBERED, 6, 205)
+            (update.requests.len(), update.oldest, update.total),
+            (REQUESTS_MAX, 6, 205)
         );
-        assert!(!news.requests[0].whole);
-        assert_eq!(news.requests[0].body.len(), BODY_SHOWN_BYTES);
+        assert!(!update.requests[0].whole);
+        assert_eq!(update.requests[0].body.len(), BODY_SHOWN_BYTES);
     }
 }

@@ -24,13 +24,13 @@ pub(super) const DESTINATION: &str = "receiver";
 /// The pattern of the sandbox's route, which matches every event type.
 pub(super) const PATTERN: &str = "**";
 /// The destination's retry delays in seconds. They are short, so that the user can watch the retries happen.
-pub(super) const WAITS: [i64; 6] = [1, 2, 5, 10, 30, 60];
+pub(super) const RETRY_DELAYS_SECONDS: [i64; 6] = [1, 2, 5, 10, 30, 60];
 /// The time limit of each setup call. It is generous, to allow for slow machines.
-const STEP_LIMIT: Duration = Duration::from_secs(30);
+const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Creates everything that is missing.
-pub(super) async fn all(nodes: &[NodePorts; NODES], hooks: &str) -> Result<(), SandboxError> {
-    let client = client(nodes).map_err(|error| failed("connect to the nodes", error))?;
+pub(super) async fn create_all(nodes: &[NodePorts; NODES], webhook_url: &str) -> Result<(), SandboxError> {
+    let client = client(nodes).map_err(|error| setup_error("connect to the nodes", error))?;
     let members = nodes.iter().zip(1..).map(|(ports, node)| MemberAddresses {
         node,
         peer: loopback(ports.peer).to_string(),
@@ -40,7 +40,8 @@ pub(super) async fn all(nodes: &[NodePorts; NODES], hooks: &str) -> Result<(), S
     let request = InitClusterRequest {
         members: members.collect(),
     };
-    there(client.init_cluster(request).await.map(drop)).map_err(|error| failed("form the cluster", error))?;
+    ignore_already_exists(client.init_cluster(request).await.map(drop))
+        .map_err(|error| setup_error("form the cluster", error))?;
     let tenant = |request_id| {
         client.create_tenant(CreateTenantRequest {
             tenant: TENANT.to_owned(),
@@ -49,22 +50,22 @@ pub(super) async fn all(nodes: &[NodePorts; NODES], hooks: &str) -> Result<(), S
             ..Default::default()
         })
     };
-    make("the tenant demo", tenant)
+    create_if_missing("the tenant demo", tenant)
         .await
-        .map_err(|error| failed("create the tenant demo", error))?;
+        .map_err(|error| setup_error("create the tenant demo", error))?;
     let receiver = |request_id| {
         client.create_destination(CreateDestinationRequest {
             request_id,
-            ..destination(hooks)
+            ..destination_request(webhook_url)
         })
     };
-    make("the destination receiver", receiver)
+    create_if_missing("the destination receiver", receiver)
         .await
-        .map_err(|error| failed("create the destination", error))?;
+        .map_err(|error| setup_error("create the destination", error))?;
     // The route has a generated ID, so creating it again could add a duplicate. Create it only if no route leads to the
     // receiver.
     let routed = is_routed(&client).await;
-    if routed.map_err(|error| failed("list the routes", error))? {
+    if routed.map_err(|error| setup_error("list the routes", error))? {
         return Ok(());
     }
     let route = |request_id| {
@@ -76,9 +77,9 @@ pub(super) async fn all(nodes: &[NodePorts; NODES], hooks: &str) -> Result<(), S
             ..CreateRouteRequest::default()
         })
     };
-    make("the route to the receiver", route)
+    create_if_missing("the route to the receiver", route)
         .await
-        .map_err(|error| failed("create the route", error))
+        .map_err(|error| setup_error("create the route", error))
 }
 
 /// Whether any route leads to the receiver.
@@ -104,19 +105,19 @@ async fn is_routed(client: &Client) -> Result<bool, ClientError> {
 /// Creates an object unless it exists. The first try uses a fixed request ID, which the cluster remembers for a day. If
 /// the object was created and then deleted within that day, the cluster rejects the ID. A second try then uses a random
 /// ID.
-async fn make<T, F>(what: &str, ask: impl Fn(String) -> F) -> Result<(), ClientError>
+async fn create_if_missing<T, F>(object: &str, call: impl Fn(String) -> F) -> Result<(), ClientError>
 where
     F: Future<Output = Result<T, ClientError>>,
 {
-    let first = ask("sandbox".to_owned()).await.map(drop);
+    let first = call("sandbox".to_owned()).await.map(drop);
     if !first.as_ref().is_err_and(is_removed) {
-        return there(first);
+        return ignore_already_exists(first);
     }
-    let anew = ask(random_id("sandbox")).await.map(drop);
-    if anew.is_ok() {
-        print_plain(&format!("{what} had been deleted and was created again\n"));
+    let recreated = call(random_id("sandbox")).await.map(drop);
+    if recreated.is_ok() {
+        print_plain(&format!("{object} had been deleted and was created again\n"));
     }
-    there(anew)
+    ignore_already_exists(recreated)
 }
 
 fn is_removed(error: &ClientError) -> bool {
@@ -126,7 +127,7 @@ fn is_removed(error: &ClientError) -> bool {
 
 fn client(nodes: &[NodePorts; NODES]) -> Result<Client, ClientError> {
     let options = ClientOptions {
-        deadline: STEP_LIMIT,
+        deadline: STEP_TIMEOUT,
         patience: Patience::Whole,
         ..ClientOptions::default()
     };
@@ -136,13 +137,13 @@ fn client(nodes: &[NodePorts; NODES]) -> Result<Client, ClientError> {
     )
 }
 
-fn destination(hooks: &str) -> CreateDestinationRequest {
-    let waits = WAITS.map(|seconds| prost_types::Duration { seconds, nanos: 0 });
+fn destination_request(webhook_url: &str) -> CreateDestinationRequest {
+    let waits = RETRY_DELAYS_SECONDS.map(|seconds| prost_types::Duration { seconds, nanos: 0 });
     CreateDestinationRequest {
         tenant: TENANT.to_owned(),
         destination: DESTINATION.to_owned(),
         kind: "webhook".to_owned(),
-        settings: json!({ "url": hooks }).to_string(),
+        settings: json!({ "url": webhook_url }).to_string(),
         retry: Some(RetryPolicy {
             waits: Some(retry_policy::Waits::Explicit(ExplicitWaits {
                 waits: waits.to_vec(),
@@ -155,8 +156,8 @@ fn destination(hooks: &str) -> CreateDestinationRequest {
 }
 
 /// Treats an "already exists" error as a success, because an earlier run of the sandbox created the object.
-fn there(made: Result<(), ClientError>) -> Result<(), ClientError> {
-    match made {
+fn ignore_already_exists(result: Result<(), ClientError>) -> Result<(), ClientError> {
+    match result {
         Err(error)
             if error
                 .status()
@@ -168,9 +169,9 @@ fn there(made: Result<(), ClientError>) -> Result<(), ClientError> {
     }
 }
 
-fn failed(tried: &'static str, source: ClientError) -> SandboxError {
+fn setup_error(step: &'static str, source: ClientError) -> SandboxError {
     SandboxError::Setup {
-        tried,
+        step,
         source: Box::new(source),
     }
 }
@@ -186,14 +187,14 @@ mod tests {
     use super::*;
     use pushrail_api::reasons::{ALREADY_EXISTS, Reason, TENANT_NOT_FOUND};
 
-    /// Runs `make` against these responses, in order. Returns whether it succeeded, and the request IDs that it used.
-    async fn made(answers: &[Result<(), Reason>]) -> (bool, Vec<String>) {
-        let asked = RefCell::new(Vec::new());
-        let ask = |request_id| {
-            let answer = answers[asked.borrow().len()];
-            asked.borrow_mut().push(request_id);
+    /// Runs `create_if_missing` against these responses, in order. Returns whether it succeeded, and the request IDs that it used.
+    async fn create_with_responses(responses: &[Result<(), Reason>]) -> (bool, Vec<String>) {
+        let request_ids = RefCell::new(Vec::new());
+        let call = |request_id| {
+            let response = responses[request_ids.borrow().len()];
+            request_ids.borrow_mut().push(request_id);
             async move {
-                answer.map_err(|reason| {
+                response.map_err(|reason| {
                     let details = ErrorDetails::with_error_info(reason.name, failure::DOMAIN, HashMap::new());
                     ClientError::Refused {
                         address: "a:1".to_owned(),
@@ -204,18 +205,18 @@ mod tests {
                 })
             }
         };
-        let made = make("it", ask).await;
-        (made.is_ok(), asked.into_inner())
+        let result = create_if_missing("it", call).await;
+        (result.is_ok(), request_ids.into_inner())
     }
 
     #[tokio::test]
-    async fn what_was_removed_is_made_anew_by_another_request() {
-        let (removed, ids) = made(&[Err(REMOVED_SINCE), Ok(())]).await;
-        let (by_the_user, _) = made(&[Err(REMOVED_SINCE), Err(ALREADY_EXISTS)]).await;
-        let (there, once) = made(&[Err(ALREADY_EXISTS)]).await;
-        let (refused, _) = made(&[Err(TENANT_NOT_FOUND)]).await;
+    async fn recreates_removed_object_with_new_request_id() {
+        let (removed, ids) = create_with_responses(&[Err(REMOVED_SINCE), Ok(())]).await;
+        let (by_the_user, _) = create_with_responses(&[Err(REMOVED_SINCE), Err(ALREADY_EXISTS)]).await;
+        let (existing, once) = create_with_responses(&[Err(ALREADY_EXISTS)]).await;
+        let (rejected, _) = create_with_responses(&[Err(TENANT_NOT_FOUND)]).await;
 
-        assert!(removed && by_the_user && there && !refused);
+        assert!(removed && by_the_user && existing && !rejected);
         assert!(ids[0] == "sandbox" && ids[1].starts_with("sandbox-"), "{ids:?}");
         assert_eq!(once, ["sandbox"]);
     }

@@ -8,7 +8,7 @@ const HOUR: i64 = 60 * 60;
 const ID: &str = "42-20261227T141000Z-1a2b3c4d-9f3e12ab";
 const CHECKSUM: &str = "0123456789abcdef0123456789abcdef";
 
-fn complete(number: u32) -> Generation {
+fn complete_generation(number: u32) -> Generation {
     Generation {
         id: GenerationId {
             number,
@@ -21,92 +21,117 @@ fn complete(number: u32) -> Generation {
     }
 }
 
-fn incomplete(number: u32, idle_hours: i64) -> Generation {
+fn incomplete_generation(number: u32, idle_hours: i64) -> Generation {
     Generation {
         written_unix_seconds: (100 - idle_hours) * HOUR,
         is_complete: false,
-        ..complete(number)
+        ..complete_generation(number)
     }
 }
 
-fn foreign(mut generation: Generation) -> Generation {
+fn with_other_cluster(mut generation: Generation) -> Generation {
     generation.id.cluster = "ffffffff".to_owned();
     generation
 }
 
-fn deleted(all: &[Generation], own: u32, keep: usize) -> Vec<u32> {
-    let ids = obsolete(all, &complete(own).id, keep);
+fn pruned_numbers(all: &[Generation], own: u32, keep: usize) -> Vec<u32> {
+    let ids = obsolete_generations(all, &complete_generation(own).id, keep);
     ids.iter().map(|id| id.number).collect()
 }
 
 #[test]
-fn only_complete_generations_count_as_kept() {
-    let all = [complete(1), complete(2), incomplete(3, 1), complete(4)];
-
-    assert_eq!(deleted(&all, 4, 2), [1]);
-}
-
-#[test]
-fn an_incomplete_generation_is_deleted_after_a_day() {
-    let all = [incomplete(1, 25), incomplete(2, 23), complete(3)];
-
-    assert_eq!(deleted(&all, 3, 1), [1]);
-}
-
-#[test]
-fn generations_of_other_clusters_are_neither_counted_nor_deleted() {
+fn retention_counts_only_complete_generations() {
     let all = [
-        foreign(incomplete(1, 99)),
-        foreign(complete(2)),
-        complete(3),
-        foreign(complete(4)),
-        complete(5),
+        complete_generation(1),
+        complete_generation(2),
+        incomplete_generation(3, 1),
+        complete_generation(4),
     ];
 
-    assert!(deleted(&all, 5, 2).is_empty());
+    assert_eq!(pruned_numbers(&all, 4, 2), [1]);
 }
 
 #[test]
-fn concurrent_backups_never_delete_the_newest_generation_or_their_own() {
-    let all = [complete(1), complete(2), complete(3)];
+fn prunes_incomplete_generation_after_one_day() {
+    let all = [
+        incomplete_generation(1, 25),
+        incomplete_generation(2, 23),
+        complete_generation(3),
+    ];
 
-    assert_eq!(deleted(&all, 2, 1), [1]);
-    assert_eq!(deleted(&all, 3, 1), [2, 1]);
+    assert_eq!(pruned_numbers(&all, 3, 1), [1]);
 }
 
 #[test]
-fn nothing_is_deleted_unless_the_new_generation_is_listed_as_complete() {
-    let all = [complete(1), complete(2), incomplete(3, 0)];
+fn prune_ignores_other_clusters() {
+    let all = [
+        with_other_cluster(incomplete_generation(1, 99)),
+        with_other_cluster(complete_generation(2)),
+        complete_generation(3),
+        with_other_cluster(complete_generation(4)),
+        complete_generation(5),
+    ];
 
-    assert!(deleted(&all, 3, 1).is_empty());
+    assert!(pruned_numbers(&all, 5, 2).is_empty());
 }
 
 #[test]
-fn a_new_generation_is_the_newest_even_if_an_earlier_clock_was_ahead() {
-    let mut earlier = complete(9);
+fn prune_keeps_newest_and_own_generation() {
+    let all = [
+        complete_generation(1),
+        complete_generation(2),
+        complete_generation(3),
+    ];
+
+    assert_eq!(pruned_numbers(&all, 2, 1), [1]);
+    assert_eq!(pruned_numbers(&all, 3, 1), [2, 1]);
+}
+
+#[test]
+fn prune_requires_complete_new_generation() {
+    let all = [
+        complete_generation(1),
+        complete_generation(2),
+        incomplete_generation(3, 0),
+    ];
+
+    assert!(pruned_numbers(&all, 3, 1).is_empty());
+}
+
+#[test]
+fn new_generation_sorts_last_despite_clock_skew() {
+    let mut earlier = complete_generation(9);
     earlier.id.time = "29991231T000000Z".to_owned();
 
-    let id = GenerationId::after(std::slice::from_ref(&earlier), CHECKSUM);
+    let id = GenerationId::next_after(std::slice::from_ref(&earlier), CHECKSUM);
 
     assert!(id > earlier.id);
     assert_eq!(id.to_string().parse(), Ok(id));
 }
 
 #[test]
-fn a_restore_chooses_the_newest_complete_generation_but_never_between_clusters() {
-    let all = [foreign(complete(1)), complete(2), complete(3), incomplete(4, 0)];
+fn restore_picks_newest_of_single_cluster() {
+    let all = [
+        with_other_cluster(complete_generation(1)),
+        complete_generation(2),
+        complete_generation(3),
+        incomplete_generation(4, 0),
+    ];
 
-    assert_eq!(choose(&all[1..], None).unwrap().id.number, 3);
-    assert!(matches!(choose(&all, None), Err(BackupError::Refused(_))));
-    assert_eq!(choose(&all, Some(&all[0].id)).unwrap().id.number, 1);
+    assert_eq!(choose_generation(&all[1..], None).unwrap().id.number, 3);
     assert!(matches!(
-        choose(&all, Some(&all[3].id)),
+        choose_generation(&all, None),
+        Err(BackupError::UnusableDirectory(_))
+    ));
+    assert_eq!(choose_generation(&all, Some(&all[0].id)).unwrap().id.number, 1);
+    assert!(matches!(
+        choose_generation(&all, Some(&all[3].id)),
         Err(BackupError::Missing(_))
     ));
 }
 
 #[test]
-fn keys_that_no_backup_writes_are_ignored() {
+fn ignores_unrelated_object_keys() {
     for key in [
         "backup.json".to_owned(),
         "monday/backup.json".to_owned(),
@@ -121,7 +146,7 @@ fn keys_that_no_backup_writes_are_ignored() {
 }
 
 #[test]
-fn fuzz_an_accepted_key_is_inside_its_generation() {
+fn fuzz_parsed_key_stays_in_generation() {
     let samples = [
         format!("{ID}/backup.json.age"),
         format!("{ID}/files/000012.sst.{CHECKSUM}"),

@@ -12,17 +12,17 @@ const BYTES_MAX: usize = 800;
 
 /// A bucket, and a prefix within it, which may be empty.
 #[derive(Debug)]
-pub(crate) struct Address {
+pub(crate) struct S3Address {
     pub(super) bucket: String,
     pub(super) prefix: Key,
 }
 
-impl Address {
+impl S3Address {
     /// Parses the value of `flag`. Returns `None` if it is a directory. Errors do not repeat the value, because a URL
     /// may contain a password.
     pub(crate) fn parse(flag: &str, value: &Path) -> Result<Option<Self>, BackupError> {
         let text = value.to_string_lossy();
-        let invalid = |why: &str| BackupError::Invalid(format!("{flag} {why}"));
+        let invalid = |reason: &str| BackupError::Invalid(format!("{flag} {reason}"));
         let Some((scheme, rest)) = text.split_once("://").filter(|(scheme, _)| !scheme.contains('/')) else {
             let lower = text.to_ascii_lowercase();
             if lower.starts_with("s3:") || lower.starts_with("s3//") {
@@ -59,7 +59,7 @@ impl Address {
     }
 }
 
-impl fmt::Display for Address {
+impl fmt::Display for S3Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let slash = if self.prefix.is_root() { "" } else { "/" };
         write!(f, "s3://{}{slash}{}", self.bucket, self.prefix)
@@ -73,14 +73,14 @@ mod tests {
     use super::*;
 
     fn parse(text: &str) -> Result<Option<String>, String> {
-        match Address::parse("--to", Path::new(text)) {
+        match S3Address::parse("--to", Path::new(text)) {
             Ok(address) => Ok(address.map(|address| address.to_string())),
             Err(error) => Err(error.to_string()),
         }
     }
 
     #[test]
-    fn a_url_is_never_mistaken_for_a_directory_or_repeated_in_an_error() {
+    fn url_is_never_treated_as_path_or_echoed() {
         assert_eq!(parse("s3://b/x/y/"), Ok(Some("s3://b/x/y".to_owned())));
         assert_eq!(parse("s3://b"), Ok(Some("s3://b".to_owned())));
         assert_eq!(parse("./s3://b"), Ok(None));
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn fuzz_an_accepted_address_stays_inside_its_bucket() {
+    fn fuzz_parsed_address_stays_in_bucket() {
         let fuzzer = Fuzzer::new(["s3://acme-backups/pushrail/eu"]).tokens(["/", "..", "://", "@", "%2e"]);
         fuzzer.run_text(|text| {
             if let Ok(Some(address)) = parse(text) {

@@ -13,10 +13,10 @@ use object_store::path::Path as Key;
 use object_store::{ObjectMeta, ObjectStore as _, ObjectStoreExt as _};
 
 use crate::backup::BackupError;
-use crate::backup::generation::{ENCRYPTED, Generation, GenerationId, ObjectKind, parse_key};
-use crate::backup::s3::address::Address;
-use crate::backup::s3::failure::explain;
-use crate::backup::s3::settings::Settings;
+use crate::backup::generation::{ENCRYPTED_SUFFIX, Generation, GenerationId, ObjectKind, parse_key};
+use crate::backup::s3::address::S3Address;
+use crate::backup::s3::failure::explain_error;
+use crate::backup::s3::settings::AwsSettings;
 
 /// The folder below the prefix that contains all generations. With it, a listing skips the bucket's other content.
 const GENERATIONS: &str = "generations";
@@ -27,25 +27,25 @@ const PARTS_IN_FLIGHT: usize = 4;
 const OBJECTS_MAX: usize = 2_000_000;
 
 /// A client for the backups below one prefix of a bucket.
-pub(crate) struct Bucket {
+pub(crate) struct BucketClient {
     store: AmazonS3,
-    pub(crate) address: Address,
+    pub(crate) address: S3Address,
 }
 
-impl Bucket {
+impl BucketClient {
     /// Creates a client from the environment. This sends no request.
-    pub(crate) fn open(address: Address) -> Result<Self, BackupError> {
+    pub(crate) fn open(address: S3Address) -> Result<Self, BackupError> {
         // Installing the crypto provider fails only if one is already installed.
         drop(rustls::crypto::ring::default_provider().install_default());
-        let store = Settings::from_env().builder(&address.bucket)?.build();
+        let store = AwsSettings::from_env().builder(&address.bucket)?.build();
         Ok(Self {
-            store: store.map_err(|error| explain("configure the S3 client", &error))?,
+            store: store.map_err(|error| explain_error("configure the S3 client", &error))?,
             address,
         })
     }
 
     /// Lists all generations, including incomplete ones, oldest first.
-    pub(crate) async fn generations(&self) -> Result<Vec<Generation>, BackupError> {
+    pub(crate) async fn list_generations(&self) -> Result<Vec<Generation>, BackupError> {
         let mut all = BTreeMap::new();
         let add = |id: GenerationId, kind, object: ObjectMeta| {
             let generation = all.entry(id.clone()).or_insert(Generation {
@@ -61,29 +61,29 @@ impl Bucket {
                 .timestamp()
                 .max(generation.written_unix_seconds);
             generation.is_complete |= kind == ObjectKind::Manifest;
-            generation.is_encrypted |= object.location.as_ref().ends_with(ENCRYPTED);
+            generation.is_encrypted |= object.location.as_ref().ends_with(ENCRYPTED_SUFFIX);
         };
-        self.list(&self.root(), add).await?;
+        self.list(&self.root_prefix(), add).await?;
         Ok(all.into_values().collect())
     }
 
     /// Returns the key and size of each object of a generation.
-    pub(super) async fn sizes(&self, id: &GenerationId) -> Result<BTreeMap<Key, u64>, BackupError> {
+    pub(super) async fn object_sizes(&self, id: &GenerationId) -> Result<BTreeMap<Key, u64>, BackupError> {
         let mut sizes = BTreeMap::new();
         let add = |_, _, object: ObjectMeta| {
             sizes.insert(object.location, object.size);
         };
-        self.list(&self.folder(id), add).await?;
+        self.list(&self.generation_prefix(id), add).await?;
         Ok(sizes)
     }
 
     /// Uploads the first `bytes` of `file`. The store checks the SHA-256 hash of each request, which is signed.
     pub(super) async fn put(&self, key: &Key, file: &File, bytes: u64) -> Result<(), BackupError> {
-        let failed = |error| explain(&format!("upload {key}"), &error);
+        let failed = |error| explain_error(&format!("upload {key}"), &error);
         let next_part = || {
             let mut part = Vec::new();
             let read = file.take(PART_BYTES).read_to_end(&mut part);
-            read.map(|_| part).map_err(local(key))
+            read.map(|_| part).map_err(local_io_error(key))
         };
         if bytes <= PART_BYTES {
             return self
@@ -118,8 +118,8 @@ impl Bucket {
             .map(|range| self.store.get_range(key, range))
             .buffered(PARTS_IN_FLIGHT);
         while let Some(part) = parts.next().await {
-            let part = part.map_err(|error| explain(&format!("download {key}"), &error))?;
-            file.write_all(&part).map_err(local(key))?;
+            let part = part.map_err(|error| explain_error(&format!("download {key}"), &error))?;
+            file.write_all(&part).map_err(local_io_error(key))?;
         }
         Ok(())
     }
@@ -131,7 +131,7 @@ impl Bucket {
             ObjectKind::Manifest => manifests.push(object.location),
             ObjectKind::File => files.push(object.location),
         };
-        self.list(&self.folder(id), add).await?;
+        self.list(&self.generation_prefix(id), add).await?;
         // Order: delete the manifest first, so that a partly deleted generation does not look complete.
         for keys in [manifests, files] {
             let mut deleted = self.store.delete_stream(stream::iter(keys).map(Ok).boxed());
@@ -140,7 +140,7 @@ impl Bucket {
                 if let Err(error) = outcome
                     && !matches!(error, object_store::Error::NotFound { .. })
                 {
-                    return Err(explain(&format!("delete generation {id}"), &error));
+                    return Err(explain_error(&format!("delete generation {id}"), &error));
                 }
             }
         }
@@ -148,11 +148,11 @@ impl Bucket {
     }
 
     /// Returns the common prefix of a generation's objects.
-    pub(super) fn folder(&self, id: &GenerationId) -> Key {
-        self.root().join(id.to_string())
+    pub(super) fn generation_prefix(&self, id: &GenerationId) -> Key {
+        self.root_prefix().join(id.to_string())
     }
 
-    fn root(&self) -> Key {
+    fn root_prefix(&self) -> Key {
         self.address.prefix.clone().join(GENERATIONS)
     }
 
@@ -161,12 +161,12 @@ impl Bucket {
         folder: &Key,
         mut add: impl FnMut(GenerationId, ObjectKind, ObjectMeta),
     ) -> Result<(), BackupError> {
-        let root = format!("{}/", self.root());
+        let root = format!("{}/", self.root_prefix());
         let mut objects = self.store.list(Some(folder)).enumerate();
         while let Some((count, object)) = objects.next().await {
-            let object = object.map_err(|error| explain("list the backups", &error))?;
+            let object = object.map_err(|error| explain_error("list the backups", &error))?;
             if count == OBJECTS_MAX {
-                return Err(BackupError::Refused(format!(
+                return Err(BackupError::UnusableDirectory(format!(
                     "{folder} has more than {OBJECTS_MAX} objects; delete old generations, or use another prefix"
                 )));
             }
@@ -179,7 +179,7 @@ impl Bucket {
 }
 
 /// Returns a function that adds context to an error of the local copy of an object.
-pub(super) fn local(key: &Key) -> impl Fn(io::Error) -> BackupError {
+pub(super) fn local_io_error(key: &Key) -> impl Fn(io::Error) -> BackupError {
     move |source| BackupError::Io {
         path: format!("the local copy of {key}").into(),
         source,

@@ -10,27 +10,27 @@ use object_store::path::Path as Key;
 
 use crate::backup::encryption::{HEADER_BYTES_MAX, Identities};
 use crate::backup::generation::Generation;
-use crate::backup::s3::bucket::{Bucket, local};
-use crate::backup::s3::keys::Keys;
-use crate::backup::{BackupError, Manifest, at, read_checked};
+use crate::backup::s3::bucket::{BucketClient, local_io_error};
+use crate::backup::s3::keys::ObjectKeys;
+use crate::backup::{BackupError, Manifest, io_error_at, read_checked};
 
 /// The maximum size of a manifest, which is enough for 100,000 files.
 const MANIFEST_BYTES_MAX: u64 = 16 << 20;
 
 /// A generation that is being restored.
-pub(crate) struct Download<'a> {
-    bucket: &'a Bucket,
+pub(crate) struct GenerationDownload<'a> {
+    bucket: &'a BucketClient,
     identities: Option<&'a Identities>,
-    keys: Keys,
+    keys: ObjectKeys,
     sizes: BTreeMap<Key, u64>,
     /// The directory for the state's files. It also holds each object while it is decrypted.
     target: &'a Path,
 }
 
-impl<'a> Download<'a> {
+impl<'a> GenerationDownload<'a> {
     /// Lists the generation's objects, and creates the directory `target`.
     pub(crate) async fn start(
-        bucket: &'a Bucket,
+        bucket: &'a BucketClient,
         generation: &Generation,
         identities: Option<&'a Identities>,
         target: &'a Path,
@@ -43,37 +43,37 @@ impl<'a> Download<'a> {
                 format!("generation {id} is not encrypted; if you expected that, omit --identity-file")
             }));
         }
-        fs::create_dir(target).map_err(at(target))?;
+        fs::create_dir(target).map_err(io_error_at(target))?;
         Ok(Self {
             bucket,
             identities,
-            keys: Keys::new(bucket.folder(id), generation.is_encrypted),
-            sizes: bucket.sizes(id).await?,
+            keys: ObjectKeys::new(bucket.generation_prefix(id), generation.is_encrypted),
+            sizes: bucket.object_sizes(id).await?,
             target,
         })
     }
 
-    pub(crate) async fn manifest(&self) -> Result<Manifest, BackupError> {
-        let key = self.keys.manifest();
+    pub(crate) async fn fetch_manifest(&self) -> Result<Manifest, BackupError> {
+        let key = self.keys.manifest_key();
         let mut text = Vec::new();
         let mut reader = self.open(&key, MANIFEST_BYTES_MAX).await?;
-        reader.read_to_end(&mut text).map_err(unreadable(&key))?;
+        reader.read_to_end(&mut text).map_err(unreadable_error(&key))?;
         Manifest::parse(&text, key.as_ref())
     }
 
     /// Writes the state's files, and verifies their checksums.
-    pub(crate) async fn files(&self, manifest: &Manifest) -> Result<(), BackupError> {
+    pub(crate) async fn fetch_files(&self, manifest: &Manifest) -> Result<(), BackupError> {
         for file in &manifest.files {
-            let (key, path) = (self.keys.file(file), self.target.join(&file.name));
+            let (key, path) = (self.keys.file_key(file), self.target.join(&file.name));
             let reader = self.open(&key, file.bytes).await?;
-            let mut copy = File::create_new(&path).map_err(at(&path))?;
-            let write = |piece: &[u8]| copy.write_all(piece).map_err(at(&path));
-            read_checked(file, key.as_ref(), reader, unreadable(&key), write)?;
-            copy.sync_all().map_err(at(&path))?;
+            let mut copy = File::create_new(&path).map_err(io_error_at(&path))?;
+            let write = |chunk: &[u8]| copy.write_all(chunk).map_err(io_error_at(&path));
+            read_checked(file, key.as_ref(), reader, unreadable_error(&key), write)?;
+            copy.sync_all().map_err(io_error_at(&path))?;
         }
         File::open(self.target)
             .and_then(|dir| dir.sync_all())
-            .map_err(at(self.target))
+            .map_err(io_error_at(self.target))
     }
 
     /// Downloads an object whose content has at most `plain_bytes_max`, and returns a reader of that content.
@@ -88,9 +88,9 @@ impl<'a> Download<'a> {
                 "{key} is damaged: it has {bytes} bytes, but at most {bytes_max} were expected"
             )));
         }
-        let mut object = tempfile::tempfile_in(self.target).map_err(at(self.target))?;
+        let mut object = tempfile::tempfile_in(self.target).map_err(io_error_at(self.target))?;
         self.bucket.get(key, bytes, &object).await?;
-        object.rewind().map_err(local(key))?;
+        object.rewind().map_err(local_io_error(key))?;
         match self.identities {
             Some(identities) => identities.decrypt(key.as_ref(), object),
             None => Ok(Box::new(object)),
@@ -99,6 +99,6 @@ impl<'a> Download<'a> {
 }
 
 /// Returns a function that converts an error from reading an object, which usually means that it failed to decrypt.
-fn unreadable(key: &Key) -> impl Fn(io::Error) -> BackupError {
+fn unreadable_error(key: &Key) -> impl Fn(io::Error) -> BackupError {
     move |error| BackupError::Damaged(format!("{key} is damaged: {error}"))
 }

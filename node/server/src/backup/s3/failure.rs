@@ -8,26 +8,29 @@ use crate::backup::BackupError;
 const CHARS_MAX: usize = 300;
 
 /// Explains why `action`, such as "list s3://bucket/prefix", failed.
-pub(super) fn explain(action: &str, error: &object_store::Error) -> BackupError {
+pub(super) fn explain_error(action: &str, error: &object_store::Error) -> BackupError {
     // The library's types for responses are private, so the response is only available as text.
     let text = error.to_string();
     let causes = std::iter::successors(Some::<&dyn Error>(error), |error| (*error).source());
     let cause = causes.last().map(ToString::to_string).unwrap_or_default();
-    classify(action, &text, &cause)
+    classify_error(action, &text, &cause)
 }
 
-fn classify(action: &str, text: &str, cause: &str) -> BackupError {
-    let code = element(text, "Code");
+fn classify_error(action: &str, text: &str, cause: &str) -> BackupError {
+    let code = xml_element_text(text, "Code");
     // Never show the whole response. If the signature is wrong, Amazon repeats the request, including its token.
     let reported = match code {
-        Some(code) => format!("{code}: {}", element(text, "Message").unwrap_or_default()),
+        Some(code) => format!(
+            "{code}: {}",
+            xml_element_text(text, "Message").unwrap_or_default()
+        ),
         None => cause.to_owned(),
     };
     let reported: String = reported.chars().take(CHARS_MAX).collect();
     let message = |advice: &str| format!("failed to {action} ({reported}); {advice}");
     // A response to a bulk delete has a code for each object, which the library formats differently.
-    let of_object = || text.split_once("(code: ")?.1.split(')').next();
-    match code.or_else(of_object) {
+    let object_code = || text.split_once("(code: ")?.1.split(')').next();
+    match code.or_else(object_code) {
         Some("NoSuchBucket") => BackupError::Missing(message(
             "create the bucket, or check its name and AWS_ENDPOINT_URL",
         )),
@@ -67,7 +70,7 @@ fn classify(action: &str, text: &str, cause: &str) -> BackupError {
 }
 
 /// Returns the text of the first XML element with this name.
-fn element<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+fn xml_element_text<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     let (_, rest) = text.split_once(&format!("<{name}>"))?;
     rest.split('<').next()
 }
@@ -82,8 +85,8 @@ mod tests {
                             <CanonicalRequest>x-amz-security-token:hunter2</CanonicalRequest></Error>";
 
     #[test]
-    fn a_request_that_the_store_repeats_is_not_shown() {
-        let error = classify("list s3://b", RESPONSE, RESPONSE);
+    fn error_omits_echoed_request() {
+        let error = classify_error("list s3://b", RESPONSE, RESPONSE);
 
         assert_eq!(
             error.to_string(),
@@ -92,10 +95,10 @@ mod tests {
     }
 
     #[test]
-    fn an_error_names_the_variable_that_the_store_needs() {
+    fn error_names_required_variable() {
         let advice = |action: &str, code: &str, message: &str| {
             let response = format!("<Error><Code>{code}</Code><Message>{message}</Message></Error>");
-            classify(action, &response, "").to_string()
+            classify_error(action, &response, "").to_string()
         };
         let locked = "Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object requests with Object \
                       Lock parameters";
@@ -108,9 +111,9 @@ mod tests {
     }
 
     #[test]
-    fn fuzz_any_response_gives_a_short_message() {
+    fn fuzz_error_message_is_bounded() {
         Fuzzer::new([RESPONSE]).run_text(|text| {
-            assert!(classify("list", text, text).to_string().chars().count() < 2 * CHARS_MAX);
+            assert!(classify_error("list", text, text).to_string().chars().count() < 2 * CHARS_MAX);
         });
     }
 }

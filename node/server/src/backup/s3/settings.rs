@@ -14,16 +14,16 @@ use url::Url;
 use crate::backup::{BackupError, read_setting};
 
 /// The time limit of a request. With four parts of 8 MiB in flight, it requires about 1 Mbit/s.
-const REQUEST_TIME: Duration = Duration::from_secs(5 * 60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// With the library's backoff, ten retries ride out an outage of up to about a minute.
 const RETRIES_MAX: usize = 10;
 /// A request is not retried after this long. This allows one retry of a request that timed out.
-const RETRY_TIME: Duration = Duration::from_secs(6 * 60);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(6 * 60);
 
 /// The `AWS_*` variables that are set and not empty.
-pub(super) struct Settings(BTreeMap<String, String>);
+pub(super) struct AwsSettings(BTreeMap<String, String>);
 
-impl Settings {
+impl AwsSettings {
     pub(super) fn from_env() -> Self {
         let all = std::env::vars_os()
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
@@ -35,11 +35,11 @@ impl Settings {
 
     /// Validates the settings, and returns a builder of a client for `bucket`. This sends no request.
     pub(super) fn builder(&self, bucket: &str) -> Result<AmazonS3Builder, BackupError> {
-        self.check_text()?;
+        self.check_characters()?;
         self.check_credentials()?;
         let retry = RetryConfig {
             max_retries: RETRIES_MAX,
-            retry_timeout: RETRY_TIME,
+            retry_timeout: RETRY_TIMEOUT,
             ..RetryConfig::default()
         };
         let endpoint = self.endpoint()?;
@@ -65,7 +65,7 @@ impl Settings {
         const NAME: &str = "AWS_VIRTUAL_HOSTED_STYLE_REQUEST";
         let is_on = ["true", "1", "on", "yes", "y"]
             .into_iter()
-            .any(|yes| self.is(NAME, yes));
+            .any(|yes| self.has_value(NAME, yes));
         let host = endpoint.host_str().unwrap_or_default();
         if !is_on || host.starts_with(&format!("{bucket}.")) {
             return Ok(());
@@ -76,7 +76,7 @@ impl Settings {
     }
 
     /// Rejects values that cannot be part of a header or a host name, on which `object_store` panics.
-    fn check_text(&self) -> Result<(), BackupError> {
+    fn check_characters(&self) -> Result<(), BackupError> {
         let check = |name: &str, is_allowed: fn(&u8) -> bool| {
             if self
                 .get(name)
@@ -108,7 +108,7 @@ impl Settings {
             ],
         ];
         let is_set = |names: &&[&str]| names.iter().all(|name| self.get(name).is_some());
-        if sources.iter().any(is_set) || self.is("AWS_EC2_METADATA_DISABLED", "false") {
+        if sources.iter().any(is_set) || self.has_value("AWS_EC2_METADATA_DISABLED", "false") {
             return Ok(());
         }
         Err(BackupError::Invalid(
@@ -133,7 +133,7 @@ impl Settings {
                 "{name} must be a URL without a user name or a query, such as https://minio.example.com:9000"
             ))
         })?;
-        if url.scheme() == "http" && !self.is("AWS_ALLOW_HTTP", "true") {
+        if url.scheme() == "http" && !self.has_value("AWS_ALLOW_HTTP", "true") {
             return Err(BackupError::Invalid(format!(
                 "{name} is {url}, which does not use TLS; use an https URL, or set AWS_ALLOW_HTTP=true if you trust \
                  the network"
@@ -143,7 +143,7 @@ impl Settings {
     }
 
     fn client_options(&self, endpoint: Option<&Url>) -> Result<ClientOptions, BackupError> {
-        let options = ClientOptions::new().with_timeout(REQUEST_TIME);
+        let options = ClientOptions::new().with_timeout(REQUEST_TIMEOUT);
         let Some(path) = self.get("AWS_CA_BUNDLE") else {
             // Loading the system's certificate authorities fails on a system that has none, so skip it if no request
             // uses TLS.
@@ -168,9 +168,9 @@ impl Settings {
         self.0.get(name).map(String::as_str)
     }
 
-    fn is(&self, name: &str, wanted: &str) -> bool {
+    fn has_value(&self, name: &str, expected: &str) -> bool {
         self.get(name)
-            .is_some_and(|value| value.eq_ignore_ascii_case(wanted))
+            .is_some_and(|value| value.eq_ignore_ascii_case(expected))
     }
 }
 
@@ -179,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_virtual_hosted_endpoint_must_name_the_bucket() {
+    fn virtual_hosted_endpoint_requires_bucket() {
         let is_accepted = |is_virtual: &str, endpoint: &str| {
             let variables = [
                 ("AWS_ACCESS_KEY_ID", "id"),
@@ -188,7 +188,7 @@ mod tests {
                 ("AWS_ENDPOINT_URL", endpoint),
             ];
             let owned = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
-            Settings(BTreeMap::from(owned)).builder("acme").is_ok()
+            AwsSettings(BTreeMap::from(owned)).builder("acme").is_ok()
         };
 
         assert!(is_accepted("true", "https://acme.store.example"));

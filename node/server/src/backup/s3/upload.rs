@@ -7,54 +7,54 @@ use object_store::path::Path as Key;
 
 use crate::backup::directory::BackupDir;
 use crate::backup::encryption::Recipients;
-use crate::backup::generation::{GenerationId, obsolete};
-use crate::backup::s3::bucket::{Bucket, local};
-use crate::backup::s3::keys::Keys;
-use crate::backup::{BackupError, Manifest, at};
+use crate::backup::generation::{GenerationId, obsolete_generations};
+use crate::backup::s3::bucket::{BucketClient, local_io_error};
+use crate::backup::s3::keys::ObjectKeys;
+use crate::backup::{BackupError, Manifest, io_error_at};
 
 /// Uploads the backup in `dir` as the generation `id`.
 pub(crate) async fn upload(
-    bucket: &Bucket,
+    bucket: &BucketClient,
     id: &GenerationId,
     dir: &BackupDir,
     manifest: &Manifest,
     recipients: Option<&Recipients>,
 ) -> Result<(), BackupError> {
-    let keys = Keys::new(bucket.folder(id), recipients.is_some());
+    let keys = ObjectKeys::new(bucket.generation_prefix(id), recipients.is_some());
     let mut sent = Vec::new();
     for file in &manifest.files {
-        let (key, path) = (keys.file(file), dir.path(file));
-        let plain = File::open(&path).map_err(at(&path))?;
+        let (key, path) = (keys.file_key(file), dir.path(file));
+        let plain = File::open(&path).map_err(io_error_at(&path))?;
         sent.push((put(bucket, &key, plain, recipients).await?, key));
     }
     // Order: upload the manifest last, and only if the store lists every file, because it marks the generation as
     // complete.
-    let sizes = bucket.sizes(id).await?;
+    let sizes = bucket.object_sizes(id).await?;
     if let Some((bytes, key)) = sent.iter().find(|(bytes, key)| sizes.get(key) != Some(bytes)) {
         return Err(BackupError::Damaged(format!(
             "{key} was uploaded with {bytes} bytes, but the store does not list it with that size"
         )));
     }
-    let key = keys.manifest();
+    let key = keys.manifest_key();
     let write = || -> io::Result<File> {
         let mut file = tempfile::tempfile()?;
         file.write_all(&serde_json::to_vec_pretty(manifest)?)?;
         file.rewind()?;
         Ok(file)
     };
-    let plain = write().map_err(local(&key))?;
+    let plain = write().map_err(local_io_error(&key))?;
     put(bucket, &key, plain, recipients).await.map(drop)
 }
 
 /// Deletes old and abandoned generations of the cluster that uploaded `own`, and returns their IDs.
 pub(crate) async fn prune(
-    bucket: &Bucket,
+    bucket: &BucketClient,
     own: &GenerationId,
     keep: usize,
 ) -> Result<Vec<String>, BackupError> {
-    let all = bucket.generations().await?;
+    let all = bucket.list_generations().await?;
     let mut deleted = Vec::new();
-    for id in obsolete(&all, own, keep) {
+    for id in obsolete_generations(&all, own, keep) {
         bucket.delete(id).await?;
         deleted.push(id.to_string());
     }
@@ -63,7 +63,7 @@ pub(crate) async fn prune(
 
 /// Uploads one file, encrypted if there are recipients. Returns the size of the object.
 async fn put(
-    bucket: &Bucket,
+    bucket: &BucketClient,
     key: &Key,
     plain: File,
     recipients: Option<&Recipients>,
@@ -78,7 +78,7 @@ async fn put(
         }
         Ok((file.metadata()?.len(), file))
     };
-    let (bytes, file) = prepare().map_err(local(key))?;
+    let (bytes, file) = prepare().map_err(local_io_error(key))?;
     bucket.put(key, &file, bytes).await?;
     Ok(bytes)
 }

@@ -5,7 +5,7 @@ use pushrail_fuzzer::{Fuzzer, oracle};
 use super::*;
 
 #[test]
-fn any_url_is_rejected_or_means_what_it_means_to_the_driver() {
+fn accepted_url_matches_driver_parsing() {
     let samples = [
         "postgres://app:se%3Fcret@a:1,[::1]:2/shop?sslmode=require&connect_timeout=3",
         "postgresql://app@a/shop?ssl%6Dode=disable&application_name=outbox",
@@ -13,7 +13,7 @@ fn any_url_is_rejected_or_means_what_it_means_to_the_driver() {
     ];
     let fuzzer = Fuzzer::new(samples).tokens(["?", "@", "&", "%", "&sslmode=require"]);
     fuzzer.bytes_max(4096).memory(64 * 1024, 256).run_text(|url| {
-        let Ok(parts) = Parts::parse(url) else {
+        let Ok(parts) = UrlParts::parse(url) else {
             return;
         };
         oracle(|| {
