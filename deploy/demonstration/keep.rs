@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use harness::behaviour::Behaviour;
 use harness::cluster::Cluster;
-use harness::ports::Port;
-use harness::process::{Outlives, Process, pushrail};
+use harness::ports::ReservedPort;
+use harness::process::{OnHarnessExit, Process, pushrail_binary};
 use harness::receiver::Receiver;
 
 use crate::out::{bold, say};
@@ -34,10 +34,10 @@ pub(crate) async fn keep(mut cluster: Cluster, scene: Scene) -> Result<(), Strin
         receiver.down().await;
         let args = [String::from("receive"), receiver.address().port().to_string()];
         let log = directory.join(format!("receiver-{name}.log"));
-        let process =
-            Process::spawn(&itself, &args, Outlives::Harness, &log).map_err(|error| error.to_string())?;
+        let process = Process::spawn(&itself, &args, OnHarnessExit::KeepRunning, &log)
+            .map_err(|error| error.to_string())?;
         pids.push(process.pid());
-        process.let_be();
+        process.detach();
     }
     let pids: Vec<String> = pids.iter().map(u32::to_string).collect();
     let stop = directory.join("stop");
@@ -64,7 +64,7 @@ pub(crate) async fn keep(mut cluster: Cluster, scene: Scene) -> Result<(), Strin
     ));
     say(format!(
         "  export PATH={}:$PATH",
-        pushrail().parent().unwrap_or(&directory).display()
+        pushrail_binary().parent().unwrap_or(&directory).display()
     ));
     for command in [
         "pushrail cluster status",
@@ -94,7 +94,7 @@ pub(crate) async fn receive(port: u16) -> ExitCode {
         say(format!("cannot listen on 127.0.0.1:{port}: {error}"));
         return ExitCode::FAILURE;
     }
-    let receiver = Arc::new(Receiver::on(Port::given(port)).await);
+    let receiver = Arc::new(Receiver::on(ReservedPort::from_reserved(port)).await);
     receiver.script("/initech/legacy", Behaviour::always(401));
     say(format!("listening on 127.0.0.1:{port}"));
     let mut told = 0;

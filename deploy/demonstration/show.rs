@@ -210,7 +210,7 @@ async fn tell_a_story(
         api.node()
     )));
     say(dim(&format!("  $ pushrail {}", args.join(" "))));
-    let told = tokio::process::Command::new(harness::process::pushrail())
+    let told = tokio::process::Command::new(harness::process::pushrail_binary())
         .args(args)
         .output()
         .await

@@ -8,34 +8,34 @@ use axum::serve::{IncomingStream, Listener};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::OnceCell;
 
-use crate::sockets::process_at;
+use crate::sockets::find_connection_owner;
 
 /// The client of a connection. The client's process is looked up once, at the first request. The lookup scans all of
 /// `/proc`, so doing it in the accept loop would delay other clients.
 #[derive(Clone)]
-pub struct Caller {
+pub struct CallerInfo {
     address: SocketAddr,
-    called: Option<SocketAddr>,
+    local_address: Option<SocketAddr>,
     process: Arc<OnceCell<Option<u32>>>,
 }
 
-impl Caller {
+impl CallerInfo {
     /// Returns the client's process ID, if it can be determined.
-    pub async fn process(&self) -> Option<u32> {
-        let (address, called) = (self.address, self.called);
-        let look = || async move {
-            let looked = tokio::task::spawn_blocking(move || process_at(address, called?));
-            looked.await.ok().flatten()
+    pub async fn process_id(&self) -> Option<u32> {
+        let (address, local_address) = (self.address, self.local_address);
+        let lookup = || async move {
+            let task = tokio::task::spawn_blocking(move || find_connection_owner(address, local_address?));
+            task.await.ok().flatten()
         };
-        *self.process.get_or_init(look).await
+        *self.process.get_or_init(lookup).await
     }
 }
 
 /// A listener that disables Nagle's algorithm on its connections, as a busy production server would. With the algorithm
 /// enabled, each response is delayed by 40 ms.
-pub struct Prompt(pub TcpListener);
+pub struct NoDelayListener(pub TcpListener);
 
-impl Listener for Prompt {
+impl Listener for NoDelayListener {
     type Io = TcpStream;
     type Addr = SocketAddr;
 
@@ -51,11 +51,11 @@ impl Listener for Prompt {
     }
 }
 
-impl Connected<IncomingStream<'_, Prompt>> for Caller {
-    fn connect_info(stream: IncomingStream<'_, Prompt>) -> Self {
+impl Connected<IncomingStream<'_, NoDelayListener>> for CallerInfo {
+    fn connect_info(stream: IncomingStream<'_, NoDelayListener>) -> Self {
         Self {
             address: *stream.remote_addr(),
-            called: stream.io().local_addr().ok(),
+            local_address: stream.io().local_addr().ok(),
             process: Arc::default(),
         }
     }

@@ -9,19 +9,19 @@ use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 
+use crate::checker::{CheckReport, Verdict, check_history, format_count};
 use crate::faults;
 use crate::history::History;
-use crate::judge::{Judgement, Verdict, count, judge};
 use crate::process;
 use crate::report;
-use crate::run::{Options, run, tidy};
+use crate::run::{RunOptions, remove_data_dirs, run};
 use crate::workloads;
 
 /// The maximum number of violations to print per rule.
-const PRINTED: usize = 3;
+const PRINTED_VIOLATIONS_MAX: usize = 3;
 
-const INVALID: u8 = 1;
-const CANNOT_TELL: u8 = 2;
+const EXIT_INVALID: u8 = 1;
+const EXIT_INCONCLUSIVE: u8 = 2;
 
 /// Runs Pushrail while injecting faults, and checks that its guarantees hold
 #[derive(Debug, Parser)]
@@ -32,11 +32,11 @@ const CANNOT_TELL: u8 = 2;
 )]
 pub struct Cli {
     #[command(subcommand)]
-    verb: Verb,
+    verb: CliCommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum CliCommand {
     /// Start a local cluster, publish events while injecting faults, and check the results
     Run(RunArgs),
     /// Check the history of an earlier run again
@@ -60,7 +60,7 @@ struct RunArgs {
     #[arg(long, value_name = "NAME", default_value = "all", value_delimiter = ',')]
     fault: Vec<String>,
     /// Length of the run, such as 120s or 10m
-    #[arg(long, value_name = "DURATION", default_value = "120s", value_parser = duration)]
+    #[arg(long, value_name = "DURATION", default_value = "120s", value_parser = parse_duration)]
     time: Duration,
     /// Events to publish per second
     #[arg(long, value_name = "EVENTS", default_value_t = 300, value_parser = clap::value_parser!(u32).range(1..=10_000))]
@@ -83,38 +83,40 @@ struct RunArgs {
 /// Runs the command and returns its exit code.
 pub fn main(cli: Cli) -> ExitCode {
     let done = match cli.verb {
-        Verb::Run(args) => make(args),
-        Verb::Check { directory } => check(&directory),
-        Verb::List => {
-            list();
+        CliCommand::Run(args) => run_and_check(args),
+        CliCommand::Check { directory } => check_directory(&directory),
+        CliCommand::List => {
+            print_workloads_and_faults();
             return ExitCode::SUCCESS;
         }
     };
     let verdict = match done {
-        Ok(judgement) => judgement.verdict,
-        Err(why) => {
-            drop(writeln!(std::io::stderr(), "error: {why}"));
-            return ExitCode::from(CANNOT_TELL);
+        Ok(check_report) => check_report.verdict,
+        Err(reason) => {
+            drop(writeln!(std::io::stderr(), "error: {reason}"));
+            return ExitCode::from(EXIT_INCONCLUSIVE);
         }
     };
     match verdict {
         Verdict::Valid => ExitCode::SUCCESS,
-        Verdict::Invalid => ExitCode::from(INVALID),
-        Verdict::Unknown(_) => ExitCode::from(CANNOT_TELL),
+        Verdict::Invalid => ExitCode::from(EXIT_INVALID),
+        Verdict::Unknown(_) => ExitCode::from(EXIT_INCONCLUSIVE),
     }
 }
 
-fn make(args: RunArgs) -> Result<Judgement, String> {
+fn run_and_check(args: RunArgs) -> Result<CheckReport, String> {
     let seed = args.seed.unwrap_or_else(|| rand::random_range(0..1_000_000));
-    let given = [("--binary", args.binary), ("--other-binary", args.other_binary)];
-    let (programs, binaries) = programs(given)?;
-    let workloads = chosen(&args.workload, "workload", &workloads::all(), |one| one.name())?;
+    let binary_args = [("--binary", args.binary), ("--other-binary", args.other_binary)];
+    let (programs, binaries) = resolve_binaries(binary_args)?;
+    let workloads = select_by_name(&args.workload, "workload", &workloads::all_workloads(), |item| {
+        item.name()
+    })?;
     if !workloads.iter().any(|workload| workload.name() == "publish") {
         return Err("--workload: include `publish`; without it, there are no events to check".to_owned());
     }
-    let faults = chosen(&args.fault, "fault", &faults::all(), |one| one.name())?;
-    let out = directory(args.out, seed)?;
-    let options = Options {
+    let faults = select_by_name(&args.fault, "fault", &faults::all_faults(), |item| item.name())?;
+    let out = create_run_directory(args.out, seed)?;
+    let options = RunOptions {
         nodes: args.nodes,
         programs,
         workloads,
@@ -126,19 +128,20 @@ fn make(args: RunArgs) -> Result<Judgement, String> {
         out,
     };
     let runtime = tokio::runtime::Runtime::new().map_err(|error| error.to_string())?;
-    let ran = runtime.block_on(run(&options));
+    let run_result = runtime.block_on(run(&options));
     // Do not wait for the remaining tasks, because the run is over.
     runtime.shutdown_background();
-    let kept = options.out.display();
-    ran.map_err(|why| format!("{why}\nthe nodes' logs are in {kept}/nodes"))?;
-    let judgement = check(&options.out)?;
-    if judgement.verdict == Verdict::Valid {
-        tidy(&options.out).map_err(|error| format!("failed to remove the nodes' data in {kept}: {error}"))?;
+    let out_dir = options.out.display();
+    run_result.map_err(|reason| format!("{reason}\nthe nodes' logs are in {out_dir}/nodes"))?;
+    let check_report = check_directory(&options.out)?;
+    if check_report.verdict == Verdict::Valid {
+        remove_data_dirs(&options.out)
+            .map_err(|error| format!("failed to remove the nodes' data in {out_dir}: {error}"))?;
     }
-    Ok(judgement)
+    Ok(check_report)
 }
 
-fn check(directory: &Path) -> Result<Judgement, String> {
+fn check_directory(directory: &Path) -> Result<CheckReport, String> {
     // If stderr is closed, there is nowhere to report the error.
     drop(writeln!(
         std::io::stderr(),
@@ -146,42 +149,45 @@ fn check(directory: &Path) -> Result<Judgement, String> {
         directory.display()
     ));
     let history = History::read(directory).map_err(|error| error.to_string())?;
-    let judgement = judge(&history);
+    let check_report = check_history(&history);
     let page = directory.join(report::FILE);
-    fs::write(&page, report::page(&history, &judgement))
+    fs::write(&page, report::render_page(&history, &check_report))
         .map_err(|error| format!("write {}: {error}", page.display()))?;
-    print(&history, &judgement, &page);
-    Ok(judgement)
+    print_summary(&history, &check_report, &page);
+    Ok(check_report)
 }
 
-fn print(history: &History, judgement: &Judgement, page: &Path) {
-    let mut text = faults_made(history);
-    for (promise, finding) in &judgement.findings {
-        let mark = match finding.is_kept() {
+fn print_summary(history: &History, check_report: &CheckReport, page: &Path) {
+    let mut text = describe_injected_faults(history);
+    for (promise, finding) in &check_report.findings {
+        let mark = match finding.has_passed() {
             Some(true) => "kept  ",
             Some(false) => "BROKEN",
-            None if finding.untold.is_empty() => "n/a   ",
+            None if finding.inconclusive.is_empty() => "n/a   ",
             None => "unsure",
         };
-        text.push_str(&format!("{mark}  {promise} ({})\n", finding.words()));
-        for why in &finding.untold {
-            text.push_str(&format!("        {}\n", why.replace('\n', "\n        ")));
+        text.push_str(&format!("{mark}  {promise} ({})\n", finding.description()));
+        for reason in &finding.inconclusive {
+            text.push_str(&format!("        {}\n", reason.replace('\n', "\n        ")));
         }
         let broken = finding.violations.len();
-        for violation in finding.violations.iter().take(PRINTED) {
+        for violation in finding.violations.iter().take(PRINTED_VIOLATIONS_MAX) {
             text.push_str(&format!(
                 "        {}\n",
                 violation.text.replace('\n', "\n        ")
             ));
         }
-        if broken > PRINTED {
-            text.push_str(&format!("        and {} more\n", count(broken - PRINTED, "case")));
+        if broken > PRINTED_VIOLATIONS_MAX {
+            text.push_str(&format!(
+                "        and {} more\n",
+                format_count(broken - PRINTED_VIOLATIONS_MAX, "case")
+            ));
         }
     }
-    let verdict = match &judgement.verdict {
+    let verdict = match &check_report.verdict {
         Verdict::Valid => "valid: every promise was kept".to_owned(),
         Verdict::Invalid => "invalid: a promise was broken".to_owned(),
-        Verdict::Unknown(why) => format!("inconclusive: {why}"),
+        Verdict::Unknown(reason) => format!("inconclusive: {reason}"),
     };
     text.push_str(&format!("{verdict}\nreport: {}\n", page.display()));
     // If stdout is closed, there is nowhere to report the error.
@@ -189,18 +195,18 @@ fn print(history: &History, judgement: &Judgement, page: &Path) {
 }
 
 /// Describes how often each fault was injected, and lists the requested faults that were never injected.
-fn faults_made(history: &History) -> String {
+fn describe_injected_faults(history: &History) -> String {
     let times = |name: &String| history.faults.iter().filter(|fault| fault.fault == *name).count();
-    let (made, missed): (Vec<&String>, Vec<&String>) =
+    let (injected, missed): (Vec<&String>, Vec<&String>) =
         history.run.faults.iter().partition(|name| times(name) > 0);
-    let made: Vec<String> = made
+    let injected: Vec<String> = injected
         .into_iter()
         .map(|name| format!("{name} {}", times(name)))
         .collect();
     let missed: Vec<&str> = missed.into_iter().map(String::as_str).collect();
     let mut text = String::new();
-    if !made.is_empty() {
-        text.push_str(&format!("faults injected: {}\n", made.join(", ")));
+    if !injected.is_empty() {
+        text.push_str(&format!("faults injected: {}\n", injected.join(", ")));
     }
     if !missed.is_empty() {
         text.push_str(&format!(
@@ -211,23 +217,23 @@ fn faults_made(history: &History) -> String {
     text
 }
 
-fn list() {
+fn print_workloads_and_faults() {
     let mut text = String::from("workloads\n");
-    for workload in workloads::all() {
-        text.push_str(&format!("  {:<10} {}\n", workload.name(), workload.about()));
+    for workload in workloads::all_workloads() {
+        text.push_str(&format!("  {:<10} {}\n", workload.name(), workload.description()));
     }
     text.push_str("faults\n");
-    for fault in faults::all() {
-        text.push_str(&format!("  {:<10} {}\n", fault.name(), fault.about()));
+    for fault in faults::all_faults() {
+        text.push_str(&format!("  {:<10} {}\n", fault.name(), fault.description()));
     }
     drop(std::io::stdout().write_all(text.as_bytes()));
 }
 
 /// Returns the workloads or faults in `known` that `names` selects. The special names `all` and `none` are also
 /// accepted.
-fn chosen<T: ?Sized>(
+fn select_by_name<T: ?Sized>(
     names: &[String],
-    what: &str,
+    noun: &str,
     known: &[Arc<T>],
     name: impl Fn(&T) -> &'static str,
 ) -> Result<Vec<Arc<T>>, String> {
@@ -235,16 +241,16 @@ fn chosen<T: ?Sized>(
     names.sort_unstable();
     names.dedup();
     match names.as_slice() {
-        [one] if *one == "all" => return Ok(known.to_vec()),
-        [one] if *one == "none" => return Ok(Vec::new()),
+        [item] if *item == "all" => return Ok(known.to_vec()),
+        [item] if *item == "none" => return Ok(Vec::new()),
         _ => {}
     }
-    let find = |wanted: &&str| {
-        let found = known.iter().find(|one| name(one) == *wanted).map(Arc::clone);
+    let find = |requested: &&str| {
+        let found = known.iter().find(|item| name(item) == *requested).map(Arc::clone);
         found.ok_or_else(|| {
-            let names: Vec<&str> = known.iter().map(|one| name(one)).collect();
+            let names: Vec<&str> = known.iter().map(|item| name(item)).collect();
             format!(
-                "--{what}: unknown {what} `{wanted}`: expected all, none, or some of {}",
+                "--{noun}: unknown {noun} `{requested}`: expected all, none, or some of {}",
                 names.join(", ")
             )
         })
@@ -252,8 +258,8 @@ fn chosen<T: ?Sized>(
     names.iter().map(find).collect()
 }
 
-fn directory(wanted: Option<PathBuf>, seed: u64) -> Result<PathBuf, String> {
-    let path = wanted.unwrap_or_else(|| std::env::temp_dir().join(format!("pushrail-jepsen-{seed}")));
+fn create_run_directory(requested: Option<PathBuf>, seed: u64) -> Result<PathBuf, String> {
+    let path = requested.unwrap_or_else(|| std::env::temp_dir().join(format!("pushrail-jepsen-{seed}")));
     let failed = |error| format!("--out {}: {error}", path.display());
     fs::create_dir_all(&path).map_err(failed)?;
     if fs::read_dir(&path).map_err(failed)?.next().is_some() {
@@ -265,26 +271,28 @@ fn directory(wanted: Option<PathBuf>, seed: u64) -> Result<PathBuf, String> {
 
 /// Returns the binaries for the nodes to run. Also returns the `--binary` and `--other-binary` flags, quoted for a
 /// shell, so that the report can show how to repeat the run.
-fn programs(given: [(&str, Option<PathBuf>); 2]) -> Result<(Vec<PathBuf>, Vec<String>), String> {
+fn resolve_binaries(
+    binary_args: [(&str, Option<PathBuf>); 2],
+) -> Result<(Vec<PathBuf>, Vec<String>), String> {
     let (mut programs, mut flags) = (Vec::new(), Vec::new());
-    if let [(_, None), _] = given {
-        let beside = process::beside("pushrail");
+    if let [(_, None), _] = binary_args {
+        let sibling = process::find_sibling_binary("pushrail");
         programs
-            .push(beside.ok_or("no `pushrail` binary next to this program: give its path with --binary")?);
+            .push(sibling.ok_or("no `pushrail` binary next to this program: give its path with --binary")?);
     }
-    for (flag, path) in given {
+    for (flag, path) in binary_args {
         let Some(path) = path else { continue };
         let found = path.canonicalize();
         let found = found.map_err(|error| format!("{flag} {}: {error}", path.display()))?;
-        flags.push(format!("{flag} {}", quoted(&found.display().to_string())));
+        flags.push(format!("{flag} {}", shell_quote(&found.display().to_string())));
         programs.push(found);
     }
     Ok((programs, flags))
 }
 
 /// Quotes a word for a shell, if necessary.
-fn quoted(word: &str) -> String {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-+=:@%,".contains(letter);
+fn shell_quote(word: &str) -> String {
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "/._-+=:@%,".contains(character);
     if word.chars().all(is_plain) {
         word.to_owned()
     } else {
@@ -292,8 +300,8 @@ fn quoted(word: &str) -> String {
     }
 }
 
-fn duration(text: &str) -> Result<Duration, String> {
-    let unit = text.trim_start_matches(|letter: char| letter.is_ascii_digit());
+fn parse_duration(text: &str) -> Result<Duration, String> {
+    let unit = text.trim_start_matches(|character: char| character.is_ascii_digit());
     let number = text
         .strip_suffix(unit)
         .and_then(|number| number.parse::<u64>().ok());
@@ -320,10 +328,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lengths_of_time_have_a_unit_and_a_limit() {
-        assert_eq!(duration("120s"), Ok(Duration::from_secs(120)));
-        assert_eq!(duration("10m"), Ok(Duration::from_secs(600)));
-        for wrong in [
+    fn durations_need_unit_and_are_bounded() {
+        assert_eq!(parse_duration("120s"), Ok(Duration::from_secs(120)));
+        assert_eq!(parse_duration("10m"), Ok(Duration::from_secs(600)));
+        for invalid in [
             "",
             "s",
             "120",
@@ -333,18 +341,18 @@ mod tests {
             "-1s",
             "99999999999999999999s",
         ] {
-            assert!(duration(wrong).is_err(), "{wrong}");
+            assert!(parse_duration(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn programs_are_named_so_that_the_line_can_be_given_again() {
+    fn binary_flags_can_be_reused_in_shell() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().canonicalize().unwrap().join("it's pushrail");
         fs::write(&path, "").unwrap();
         let folder = path.parent().unwrap().display().to_string();
 
-        let (programs, flags) = programs([
+        let (programs, flags) = resolve_binaries([
             ("--binary", Some(path.clone())),
             ("--other-binary", Some("/".into())),
         ])
@@ -361,14 +369,16 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_name_is_refused_with_those_that_there_are() {
-        let names = |wanted: &str| {
-            let chosen = chosen(&[wanted.to_owned()], "fault", &faults::all(), |one| one.name());
+    fn unknown_name_error_lists_valid_names() {
+        let names = |requested: &str| {
+            let chosen = select_by_name(&[requested.to_owned()], "fault", &faults::all_faults(), |item| {
+                item.name()
+            });
             chosen.map(|found| found.len())
         };
 
         assert_eq!((names("kill"), names("none")), (Ok(1), Ok(0)));
-        assert_eq!(names("all"), Ok(faults::all().len()));
+        assert_eq!(names("all"), Ok(faults::all_faults().len()));
         assert!(names("fire").unwrap_err().contains("kill, stop, partition"));
     }
 }

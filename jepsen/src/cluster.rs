@@ -10,18 +10,18 @@ use std::time::Duration;
 use pushrail_api::{Client, ClientError, ClientOptions, v1};
 use tokio::sync::{Mutex as Claim, OwnedMutexGuard};
 
-use crate::chance::Chance;
 use crate::eventually::poll;
-use crate::history::End;
-use crate::node::{Node, Surroundings};
-use crate::progress::{Look, Patience, Unmet, while_it_moves};
+use crate::history::ProcessExit;
+use crate::node::{Node, NodeEnvironment};
+use crate::progress::{PollResult, WaitError, WaitLimits, poll_while_progressing};
+use crate::rng::SeededRng;
 
 /// The timeout for forming the cluster, which allows for a heavily loaded machine.
-const FORMED_WITHIN: Duration = Duration::from_secs(120);
+const FORMATION_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The timeouts for API clients. A node responds within 5 s even without a quorum, so a client waits just over 5 s for
 /// a response.
-const PATIENCE: ClientOptions = ClientOptions {
+const CLIENT_OPTIONS: ClientOptions = ClientOptions {
     connect: Duration::from_secs(1),
     answer: Duration::from_secs(6),
     deadline: Duration::from_secs(6),
@@ -30,7 +30,7 @@ const PATIENCE: ClientOptions = ClientOptions {
 
 /// The nodes that a fault targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Target {
+pub enum FaultTarget {
     /// The current leader.
     Leader,
     /// One follower.
@@ -41,12 +41,12 @@ pub enum Target {
     All,
 }
 
-impl Target {
+impl FaultTarget {
     /// All targets.
     pub const ALL: [Self; 4] = [Self::Leader, Self::Follower, Self::Majority, Self::All];
 
     /// Returns a description for use in a sentence.
-    pub fn words(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Self::Leader => "the leader",
             Self::Follower => "a follower",
@@ -57,19 +57,19 @@ impl Target {
 }
 
 /// A node that a fault has locked, so that no other fault can act on it at the same time.
-pub type Claimed = OwnedMutexGuard<Node>;
+pub type NodeGuard = OwnedMutexGuard<Node>;
 
 /// The nodes of a run.
 pub struct Cluster {
     programs: Vec<PathBuf>,
-    around: Surroundings,
-    members: Mutex<BTreeMap<u64, Member>>,
+    env: NodeEnvironment,
+    members: Mutex<BTreeMap<u64, MemberHandle>>,
     next: Mutex<u64>,
     failed: Mutex<BTreeSet<u64>>,
 }
 
 #[derive(Clone)]
-struct Member {
+struct MemberHandle {
     node: Arc<Claim<Node>>,
     client: Client,
     addresses: v1::MemberAddresses,
@@ -78,10 +78,10 @@ struct Member {
 impl Cluster {
     /// Starts `nodes` nodes and forms a cluster from them. The nodes are assigned the binaries in `programs` in
     /// rotation.
-    pub async fn start(nodes: u64, programs: Vec<PathBuf>, around: Surroundings) -> Result<Self, String> {
+    pub async fn start(nodes: u64, programs: Vec<PathBuf>, env: NodeEnvironment) -> Result<Self, String> {
         let cluster = Self {
             programs,
-            around,
+            env,
             members: Mutex::default(),
             next: Mutex::new(1),
             failed: Mutex::default(),
@@ -93,12 +93,12 @@ impl Cluster {
                 .map_err(|error| format!("start a node: {error}"))?;
         }
         let members: Vec<_> = cluster
-            .list()
+            .members_snapshot()
             .into_values()
             .map(|member| member.addresses)
             .collect();
-        let client = cluster.everyone()?;
-        poll(FORMED_WITHIN, || async {
+        let client = cluster.cluster_client()?;
+        poll(FORMATION_TIMEOUT, || async {
             let request = v1::InitClusterRequest {
                 members: members.clone(),
             };
@@ -106,12 +106,18 @@ impl Cluster {
                 Ok(_) => Ok(Ok(())),
                 // Stop retrying if a node has exited. At this early stage, an exit means that the node's configuration
                 // or binary is wrong.
-                Err(error) => cluster.ended().map(Err).ok_or_else(|| error.to_string()),
+                Err(error) => cluster
+                    .find_unexpected_exit()
+                    .map(Err)
+                    .ok_or_else(|| error.to_string()),
             }
         })
         .await
-        .map_err(|saw| format!("the cluster was not formed: {saw}"))??;
-        cluster.is_level().await.map_err(|unmet| unmet.to_string())?;
+        .map_err(|last_error| format!("the cluster was not formed: {last_error}"))??;
+        cluster
+            .wait_until_caught_up()
+            .await
+            .map_err(|wait_error| wait_error.to_string())?;
         Ok(cluster)
     }
 
@@ -122,42 +128,42 @@ impl Cluster {
             *next += 1;
             *next - 1
         };
-        let turn = usize::try_from(id).unwrap_or_default() % self.programs.len();
+        let program_index = usize::try_from(id).unwrap_or_default() % self.programs.len();
         let program = self
             .programs
-            .get(turn)
+            .get(program_index)
             .map(PathBuf::as_path)
             .unwrap_or(Path::new("pushrail"));
-        let mut node = Node::new(id, program, &self.around).await?;
+        let mut node = Node::new(id, program, &self.env).await?;
         node.start()?;
         let client = node.client_address().to_string();
-        let member = Member {
+        let member = MemberHandle {
             addresses: v1::MemberAddresses {
                 node: id,
-                peer: self.around.network.address(id).to_string(),
+                peer: self.env.network.address(id).to_string(),
                 client: client.clone(),
                 http: node.http_address().to_string(),
             },
-            client: Client::with_options([client], PATIENCE).map_err(io::Error::other)?,
+            client: Client::with_options([client], CLIENT_OPTIONS).map_err(io::Error::other)?,
             node: Arc::new(Claim::new(node)),
         };
-        self.lock().insert(id, member);
+        self.lock_members().insert(id, member);
         Ok(id)
     }
 
     /// Stops tracking a node that was removed from the cluster.
-    pub fn forget(&self, id: u64) {
-        self.lock().remove(&id);
+    pub fn untrack_node(&self, id: u64) {
+        self.lock_members().remove(&id);
     }
 
     /// Returns the network between the nodes.
-    pub fn network(&self) -> &crate::proxy::Network {
-        &self.around.network
+    pub fn network(&self) -> &crate::proxy::SimulatedNetwork {
+        &self.env.network
     }
 
     /// Returns the environment that all nodes share.
-    pub fn surroundings(&self) -> &Surroundings {
-        &self.around
+    pub fn environment(&self) -> &NodeEnvironment {
+        &self.env
     }
 
     /// Returns the binaries that the nodes run.
@@ -167,38 +173,43 @@ impl Cluster {
 
     /// Returns the node IDs.
     pub fn ids(&self) -> Vec<u64> {
-        self.lock().keys().copied().collect()
+        self.lock_members().keys().copied().collect()
     }
 
     /// Returns a node's addresses.
     pub fn addresses(&self, id: u64) -> Option<v1::MemberAddresses> {
-        self.lock().get(&id).map(|member| member.addresses.clone())
+        self.lock_members()
+            .get(&id)
+            .map(|member| member.addresses.clone())
     }
 
     /// Returns a client that connects only to this node.
     pub fn client(&self, id: u64) -> Option<Client> {
-        self.lock().get(&id).map(|member| member.client.clone())
+        self.lock_members().get(&id).map(|member| member.client.clone())
     }
 
     /// Returns a random node and a client that connects only to it.
-    pub fn any(&self, chance: &mut Chance) -> Option<(u64, Client)> {
-        let members = self.lock();
+    pub fn random_client(&self, rng: &mut SeededRng) -> Option<(u64, Client)> {
+        let members = self.lock_members();
         let ids: Vec<u64> = members.keys().copied().collect();
-        let id = chance.pick(&ids)?;
+        let id = rng.pick(&ids)?;
         Some((id, members.get(&id)?.client.clone()))
     }
 
     /// Returns a client for the whole cluster, which tries the next node if a node does not respond.
-    pub fn everyone(&self) -> Result<Client, String> {
-        let addresses = self.list().into_values().map(|member| member.addresses.client);
+    pub fn cluster_client(&self) -> Result<Client, String> {
+        let addresses = self
+            .members_snapshot()
+            .into_values()
+            .map(|member| member.addresses.client);
         Client::with_options(addresses, ClientOptions::default()).map_err(|error| error.to_string())
     }
 
     /// Asks the nodes for the cluster status in turn, and returns the first response that names a leader.
     pub async fn status(&self) -> Option<v1::ClusterStatusResponse> {
-        for member in self.list().into_values() {
-            let asked = member.client.cluster_status(v1::ClusterStatusRequest {});
-            if let Ok(Ok(status)) = tokio::time::timeout(Duration::from_secs(1), asked).await
+        for member in self.members_snapshot().into_values() {
+            let call = member.client.cluster_status(v1::ClusterStatusRequest {});
+            if let Ok(Ok(status)) = tokio::time::timeout(Duration::from_secs(1), call).await
                 && status.leader_node != 0
                 && status.members.iter().any(|member| member.live == Some(true))
             {
@@ -209,28 +220,28 @@ impl Cluster {
     }
 
     /// Selects the nodes that currently match `target`.
-    pub async fn victims(&self, target: Target, chance: &mut Chance) -> Vec<u64> {
+    pub async fn select_targets(&self, target: FaultTarget, rng: &mut SeededRng) -> Vec<u64> {
         let all = self.ids();
         let leader = match self.status().await {
             Some(status) => status.leader_node,
-            None => chance.pick(&all).unwrap_or_default(),
+            None => rng.pick(&all).unwrap_or_default(),
         };
         let followers: Vec<u64> = all.iter().copied().filter(|id| *id != leader).collect();
         match target {
-            Target::Leader => vec![leader],
-            Target::Follower => chance.pick(&followers).into_iter().collect(),
-            Target::Majority => {
-                let most = all.len() / 2 + 1;
-                chance.shuffled(all).into_iter().take(most).collect()
+            FaultTarget::Leader => vec![leader],
+            FaultTarget::Follower => rng.pick(&followers).into_iter().collect(),
+            FaultTarget::Majority => {
+                let majority = all.len() / 2 + 1;
+                rng.shuffle(all).into_iter().take(majority).collect()
             }
-            Target::All => all,
+            FaultTarget::All => all,
         }
     }
 
     /// Locks these nodes for the exclusive use of one fault. Returns `None` if another fault has already locked any of
     /// them.
-    pub fn claim(&self, ids: &[u64]) -> Option<Vec<Claimed>> {
-        let members = self.lock();
+    pub fn try_lock_nodes(&self, ids: &[u64]) -> Option<Vec<NodeGuard>> {
+        let members = self.lock_members();
         let claims = ids.iter().map(|id| {
             let member = members.get(id)?;
             Arc::clone(&member.node).try_lock_owned().ok()
@@ -240,68 +251,68 @@ impl Cluster {
 
     /// Stops tracking each node that has exited on its own, unless a fault has locked it. Returns the IDs of those that
     /// failed, which excludes any node that exited because it was removed from the cluster.
-    pub fn give_up_failed(&self) -> Vec<u64> {
+    pub fn untrack_failed_nodes(&self) -> Vec<u64> {
         let mut failed = Vec::new();
-        for (id, member) in self.list() {
+        for (id, member) in self.members_snapshot() {
             let end = member
                 .node
                 .try_lock()
                 .ok()
-                .and_then(|mut node| node.end_unasked());
+                .and_then(|mut node| node.check_unexpected_exit());
             let Some(end) = end else { continue };
-            self.forget(id);
-            if matches!(end, End::Unasked(_)) {
+            self.untrack_node(id);
+            if matches!(end, ProcessExit::Unasked(_)) {
                 failed.push(id);
             }
         }
-        self.failed().extend(&failed);
+        self.failed_nodes().extend(&failed);
         failed
     }
 
     /// If any node has exited on its own, returns its exit status and last log message.
-    fn ended(&self) -> Option<String> {
-        let mut members = self.list().into_values();
-        members.find_map(|member| member.node.try_lock().ok()?.has_ended())
+    fn find_unexpected_exit(&self) -> Option<String> {
+        let mut members = self.members_snapshot().into_values();
+        members.find_map(|member| member.node.try_lock().ok()?.describe_exit())
     }
 
     /// Returns the timeouts for waiting on the cluster.
-    pub fn patience(&self) -> Patience {
-        if self.failed().is_empty() {
-            Patience::USUAL
+    pub fn wait_limits(&self) -> WaitLimits {
+        if self.failed_nodes().is_empty() {
+            WaitLimits::DEFAULT
         } else {
-            Patience::FAILED
+            WaitLimits::AFTER_FAILURE
         }
     }
 
     /// Waits until every node is a live member and has applied nearly all committed entries, and every shard has an
     /// owner.
-    pub async fn is_level(&self) -> Result<(), Unmet> {
-        let level = while_it_moves(self.patience(), |_| async {
-            let (wanted, failed) = (self.ids(), self.failed().clone());
-            if wanted.len() <= failed.len() {
-                let why = format!("nodes {failed:?} exited unexpectedly, and no majority is left");
-                return Ok(Look::Done(Err(Unmet::Still(why))));
+    pub async fn wait_until_caught_up(&self) -> Result<(), WaitError> {
+        let level = poll_while_progressing(self.wait_limits(), |_| async {
+            let (expected, failed) = (self.ids(), self.failed_nodes().clone());
+            if expected.len() <= failed.len() {
+                let reason = format!("nodes {failed:?} exited unexpectedly, and no majority is left");
+                return Ok(PollResult::Done(Err(WaitError::Stalled(reason))));
             }
             let status = self.status().await.ok_or("no node reports a leader")?;
             let mut behind: Vec<&v1::Member> = status.members.iter().collect();
             behind.retain(|member| {
-                let lives = node_of(member).is_none_or(|node| !failed.contains(&node));
-                lives && !is_level(member)
+                let is_alive = member_node_id(member).is_none_or(|node| !failed.contains(&node));
+                is_alive && !is_caught_up(member)
             });
-            let members = status.members.iter().filter_map(node_of);
+            let members = status.members.iter().filter_map(member_node_id);
             let members: Vec<u64> = members.filter(|node| !failed.contains(node)).collect();
-            if behind.is_empty() && members == wanted && status.shards_unowned == 0 {
+            if behind.is_empty() && members == expected && status.shards_unowned == 0 {
                 // The leader reports a node that has just died as live until that node's lease expires. Query each node
                 // directly to confirm that it is running.
-                for (id, member) in self.list() {
-                    let shown = has_applied(&member.client, &status.applied).await;
+                for (id, member) in self.members_snapshot() {
+                    let shown = check_applied(&member.client, &status.applied).await;
                     shown.map_err(|error| {
                         format!("node {id} failed to serve a read of the latest state: {error}")
                     })?;
                 }
-                return Ok(Look::Done(Ok(())));
+                return Ok(PollResult::Done(Ok(())));
             }
-            let numbers: Vec<u64> = behind.iter().copied().filter_map(node_of).collect();
+            let numbers: Vec<u64> = behind.iter().copied().filter_map(member_node_id).collect();
             let missing = format!(
                 "the members are {members:?}, of which {numbers:?} are behind or not live; {} shards have no \
                  owner",
@@ -312,39 +323,39 @@ impl Cluster {
                 .map(|member| (member.applied_index, member.shards_owned, member.copying));
             let steps: Vec<_> = steps.collect();
             let state = (members, numbers, steps, status.shards_unowned);
-            Ok(Look::Moves { state, missing })
+            Ok(PollResult::Pending { state, missing })
         });
-        let said = |why| format!("nodes {:?} have not all caught up: {why}", self.ids());
-        level.await.unwrap_or_else(|unmet| {
-            Err(match unmet {
-                Unmet::Still(why) => Unmet::Still(said(why)),
-                Unmet::Unknown(why) => Unmet::Unknown(said(why)),
+        let describe = |reason| format!("nodes {:?} have not all caught up: {reason}", self.ids());
+        level.await.unwrap_or_else(|wait_error| {
+            Err(match wait_error {
+                WaitError::Stalled(reason) => WaitError::Stalled(describe(reason)),
+                WaitError::Unknown(reason) => WaitError::Unknown(describe(reason)),
             })
         })
     }
 
     /// Returns the nodes that have exited unexpectedly. The cluster may still list them as members.
-    fn failed(&self) -> MutexGuard<'_, BTreeSet<u64>> {
+    fn failed_nodes(&self) -> MutexGuard<'_, BTreeSet<u64>> {
         self.failed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn list(&self) -> BTreeMap<u64, Member> {
-        self.lock().clone()
+    fn members_snapshot(&self) -> BTreeMap<u64, MemberHandle> {
+        self.lock_members().clone()
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Member>> {
+    fn lock_members(&self) -> MutexGuard<'_, BTreeMap<u64, MemberHandle>> {
         self.members.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Returns whether a member is live, has fully joined, owns shards and has applied nearly all committed entries.
-fn is_level(member: &v1::Member) -> bool {
+fn is_caught_up(member: &v1::Member) -> bool {
     let near = member.live == Some(true) && member.lag_entries < 1000 && member.copying.is_none();
     near && !member.joining && !member.removing && member.shards_owned > 0
 }
 
 /// Checks that a node has applied at least the state that the consistency token `state` identifies.
-async fn has_applied(client: &Client, state: &str) -> Result<(), ClientError> {
+async fn check_applied(client: &Client, state: &str) -> Result<(), ClientError> {
     let request = v1::ListTenantsRequest {
         consistency: Some(v1::Consistency {
             level: Some(v1::consistency::Level::AtLeast(state.to_owned())),
@@ -354,6 +365,6 @@ async fn has_applied(client: &Client, state: &str) -> Result<(), ClientError> {
     client.list_tenants(request).await.map(drop)
 }
 
-fn node_of(member: &v1::Member) -> Option<u64> {
+fn member_node_id(member: &v1::Member) -> Option<u64> {
     member.addresses.as_ref().map(|addresses| addresses.node)
 }

@@ -8,9 +8,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use tokio::time::sleep;
 
-use crate::chance::Chance;
-use crate::cluster::{Claimed, Target};
-use crate::world::World;
+use crate::cluster::{FaultTarget, NodeGuard};
+use crate::context::RunContext;
+use crate::rng::SeededRng;
 
 mod clock;
 mod damage;
@@ -27,14 +27,14 @@ mod rolling;
 mod stop;
 
 /// The timeout for a node to stop gracefully.
-const STOPS_WITHIN: Duration = Duration::from_secs(40);
+const STOP_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// The reason that no more faults can be injected.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Broken {
+pub enum FaultError {
     /// The cluster did not finish an operation in time. The checks at the end of the run decide whether the delay
     /// violated one of Pushrail's guarantees.
-    Late(String),
+    TimedOut(String),
     /// The test machine failed, which says nothing about the cluster.
     Machine(String),
 }
@@ -46,84 +46,84 @@ pub trait Fault: Send + Sync {
     fn name(&self) -> &'static str;
 
     /// Returns a one-line description.
-    fn about(&self) -> &'static str;
+    fn description(&self) -> &'static str;
 
     /// Returns whether no other fault may be active together with this one. That is the case if this fault needs a
     /// working majority of the nodes, or if Pushrail's guarantees do not cover this fault combined with another.
-    fn is_alone(&self) -> bool {
+    fn is_exclusive(&self) -> bool {
         false
     }
 
     /// Injects the fault once and then undoes it. Does nothing if another fault is using the nodes that this fault
     /// needs.
-    async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken>;
+    async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError>;
 }
 
 /// Returns all faults.
-pub fn all() -> Vec<Arc<dyn Fault>> {
+pub fn all_faults() -> Vec<Arc<dyn Fault>> {
     vec![
-        Arc::new(kill::Kill),
-        Arc::new(stop::Stop),
-        Arc::new(partition::Partition),
-        Arc::new(delay::Delay),
-        Arc::new(clock::Clock),
-        Arc::new(disk::Disk),
-        Arc::new(power::Power),
-        Arc::new(damage::Damage),
-        Arc::new(members::Members),
-        Arc::new(receivers::Receivers),
-        Arc::new(hostile::Hostile),
-        Arc::new(restart::Restart),
-        Arc::new(rolling::Rolling),
+        Arc::new(kill::KillFault),
+        Arc::new(stop::SuspendFault),
+        Arc::new(partition::PartitionFault),
+        Arc::new(delay::DelayFault),
+        Arc::new(clock::ClockFault),
+        Arc::new(disk::DiskFault),
+        Arc::new(power::PowerFault),
+        Arc::new(damage::DamageFault),
+        Arc::new(members::MembershipFault),
+        Arc::new(receivers::ReceiverFault),
+        Arc::new(hostile::HostileFault),
+        Arc::new(restart::RestartFault),
+        Arc::new(rolling::RollingRestartFault),
     ]
 }
 
 /// The nodes that a fault targets, locked for that fault's exclusive use.
-struct Struck {
-    target: Target,
+struct TargetNodes {
+    target: FaultTarget,
     ids: Vec<u64>,
-    nodes: Vec<Claimed>,
+    nodes: Vec<NodeGuard>,
 }
 
-impl Struck {
+impl TargetNodes {
     /// Picks one of `targets` at random and locks the matching nodes. Returns `None` if another fault has already
     /// locked any of them.
-    async fn choose(world: &World, chance: &mut Chance, targets: &[Target]) -> Option<Self> {
-        let target = chance.pick(targets)?;
-        let ids = world.cluster.victims(target, chance).await;
-        let nodes = world.cluster.claim(&ids)?;
+    async fn choose(context: &RunContext, rng: &mut SeededRng, targets: &[FaultTarget]) -> Option<Self> {
+        let target = rng.pick(targets)?;
+        let ids = context.cluster.select_targets(target, rng).await;
+        let nodes = context.cluster.try_lock_nodes(&ids)?;
         Some(Self { target, ids, nodes })
     }
 
     /// Returns a description of the nodes, such as `node 2 (the leader)`.
-    fn named(&self) -> String {
-        format!("{} ({})", names(&self.ids), self.target.words())
+    fn describe_ids_first(&self) -> String {
+        format!("{} ({})", format_node_ids(&self.ids), self.target.description())
     }
 
     /// Returns a description of the nodes, such as `the leader, node 2`.
-    fn who(&self) -> String {
-        format!("{}, {}", self.target.words(), names(&self.ids))
+    fn describe_role_first(&self) -> String {
+        format!("{}, {}", self.target.description(), format_node_ids(&self.ids))
     }
 }
 
-/// Sleeps for a random time between `least` and `most` milliseconds. A fault calls this to stay active for that time.
-async fn hold(chance: &mut Chance, least: u64, most: u64) {
-    sleep(chance.between(Duration::from_millis(least), Duration::from_millis(most))).await;
+/// Sleeps for a random time between `min_ms` and `max_ms` milliseconds. A fault calls this to stay active for that time.
+async fn sleep_random(rng: &mut SeededRng, min_ms: u64, max_ms: u64) {
+    sleep(rng.duration_between(Duration::from_millis(min_ms), Duration::from_millis(max_ms))).await;
 }
 
 /// Formats IDs like `node 2` or `nodes 1, 3`.
-fn names(ids: &[u64]) -> String {
+fn format_node_ids(ids: &[u64]) -> String {
     let all: Vec<String> = ids.iter().map(u64::to_string).collect();
     let s = if ids.len() == 1 { "" } else { "s" };
     format!("node{s} {}", all.join(", "))
 }
 
 /// Waits until all nodes have caught up.
-async fn level(world: &World) -> Result<(), Broken> {
-    let level = world.cluster.is_level().await;
-    level.map_err(|unmet| Broken::Late(unmet.to_string()))
+async fn wait_until_caught_up(context: &RunContext) -> Result<(), FaultError> {
+    let level = context.cluster.wait_until_caught_up().await;
+    level.map_err(|error| FaultError::TimedOut(error.to_string()))
 }
 
-fn broken(error: io::Error) -> Broken {
-    Broken::Machine(format!("cannot manage a node's process or files: {error}"))
+fn machine_error(error: io::Error) -> FaultError {
+    FaultError::Machine(format!("cannot manage a node's process or files: {error}"))
 }

@@ -49,40 +49,40 @@ pub enum HistoryError {
 /// One line of the history.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "record", rename_all = "snake_case")]
-pub enum Record {
+pub enum HistoryRecord {
     /// The run's parameters.
-    Run(Run),
+    Run(RunParameters),
     /// A destination and the event types that are routed to it.
-    Destination(Destination),
+    Destination(DestinationRecord),
     /// A call that published an event.
-    Publish(Publish),
+    Publish(PublishCall),
     /// An event that arrived at a receiver.
-    Arrival(Arrival),
+    Arrival(EventArrival),
     /// A command that a workload sent to change a destination or its dead letters.
-    Order(Order),
+    Order(DestinationCommand),
     /// A call that read an event or a destination.
-    Read(Read),
+    Read(ReadCall),
     /// A backup that was restored alongside the live cluster.
-    Restore(Restore),
+    Restore(RestoreRecord),
     /// An injected fault, with the times at which it began and ended.
-    Fault(Fault),
+    Fault(FaultRecord),
     /// An observed leader change.
-    Leader(Leader),
+    Leader(LeaderChange),
     /// The lifetime of one process of a node.
-    Life(Life),
+    Life(ProcessLifetime),
     /// The outcome of waiting for the cluster to become idle.
-    Rest(Rest),
+    Rest(SettleRecord),
     /// A delivery, as the cluster reports it.
-    Delivery(Delivery),
+    Delivery(DeliveryRecord),
     /// An attempt, as the cluster reports it.
-    Attempt(Attempt),
+    Attempt(AttemptRecord),
     /// A summary of one node's data.
-    Replica(Replica),
+    Replica(ReplicaSummary),
 }
 
 /// The parameters of a run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Run {
+pub struct RunParameters {
     /// The seed.
     pub seed: u64,
     /// The initial number of nodes.
@@ -104,7 +104,7 @@ pub struct Run {
 
 /// A destination and the event types that are routed to it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Destination {
+pub struct DestinationRecord {
     /// The tenant.
     pub tenant: String,
     /// The destination's ID.
@@ -115,7 +115,7 @@ pub struct Destination {
 
 /// A call that published an event.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Publish {
+pub struct PublishCall {
     /// When the call began.
     pub began: Micros,
     /// When the response arrived.
@@ -131,13 +131,13 @@ pub struct Publish {
     /// The hash of the payload, which is unique to each event.
     pub body: String,
     /// The call's outcome.
-    pub answer: Answer,
+    pub answer: PublishOutcome,
 }
 
 /// The outcome of a publish call.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Answer {
+pub enum PublishOutcome {
     /// The event was acknowledged.
     Accepted {
         /// The event's ID.
@@ -153,9 +153,9 @@ pub enum Answer {
     Unknown(String),
 }
 
-/// An event that arrived at a receiver. A request with several events is recorded as one `Arrival` for each event.
+/// An event that arrived at a receiver. A request with several events is recorded as one `EventArrival` for each event.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Arrival {
+pub struct EventArrival {
     /// When the request was fully received.
     pub at: Micros,
     /// When the response was sent or the sender disconnected.
@@ -179,37 +179,37 @@ pub struct Arrival {
     pub status: Option<u16>,
 }
 
-impl Arrival {
+impl EventArrival {
     /// Whether the receiver accepted the event.
-    pub fn is_taken(&self) -> bool {
+    pub fn is_accepted(&self) -> bool {
         self.status.is_some_and(|status| (200..300).contains(&status))
     }
 
     /// Returns whether this event was the only one in its request, and the receiver rejected it permanently.
-    pub fn is_refused(&self) -> bool {
-        self.together == 1 && self.is_refusal()
+    pub fn is_rejected_alone(&self) -> bool {
+        self.together == 1 && self.is_permanent_rejection()
     }
 
     /// Whether this event was part of a batch that the receiver rejected as a whole, without saying which event was at
     /// fault.
-    pub fn is_refused_together(&self) -> bool {
-        self.together > 1 && self.is_refusal()
+    pub fn is_rejected_in_batch(&self) -> bool {
+        self.together > 1 && self.is_permanent_rejection()
     }
 
-    fn is_refusal(&self) -> bool {
-        self.status.is_some_and(is_refusal)
+    fn is_permanent_rejection(&self) -> bool {
+        self.status.is_some_and(is_permanent_rejection)
     }
 }
 
 /// Whether this status is a permanent rejection, which is 422 for webhooks and 500 for tables.
-pub fn is_refusal(status: u16) -> bool {
+pub fn is_permanent_rejection(status: u16) -> bool {
     matches!(status, 422 | 500)
 }
 
 /// The kind of a command for a destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum What {
+pub enum CommandKind {
     /// Pause the destination.
     Pause,
     /// Resume the destination.
@@ -225,7 +225,7 @@ pub enum What {
 /// A command that a workload sent to change a destination or its dead letters. It is recorded once the cluster
 /// acknowledges it, or once the workload gives up.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Order {
+pub struct DestinationCommand {
     /// When the first call began.
     pub began: Micros,
     /// When the command was acknowledged, or when the workload gave up.
@@ -235,7 +235,7 @@ pub struct Order {
     /// The destination's ID.
     pub destination: String,
     /// The kind of command.
-    pub what: What,
+    pub what: CommandKind,
     /// Whether the command was acknowledged.
     pub acknowledged: bool,
     /// For a replay or discard, the affected deliveries.
@@ -247,7 +247,7 @@ pub struct Order {
 /// The consistency level of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Level {
+pub enum ConsistencyLevel {
     /// The read returns the state that the called node has applied so far, which may be stale.
     Local,
     /// The read passes the consistency token that was returned when the event was published. It therefore sees a state
@@ -259,7 +259,7 @@ pub enum Level {
 
 /// A call that read an event or a destination.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Read {
+pub struct ReadCall {
     /// When the call began.
     pub began: Micros,
     /// When the response arrived.
@@ -267,17 +267,17 @@ pub struct Read {
     /// The node that was called.
     pub node: u64,
     /// The consistency level.
-    pub level: Level,
+    pub level: ConsistencyLevel,
     /// The tenant.
     pub tenant: String,
     /// What was read, and what was found.
-    pub saw: Saw,
+    pub saw: ReadOutcome,
 }
 
 /// What a read found.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Saw {
+pub enum ReadOutcome {
     /// The read asked for an event that had been acknowledged before the read began.
     Event {
         /// The event's ID.
@@ -300,16 +300,16 @@ pub enum Saw {
 
 /// A backup that was restored alongside the live cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Restore {
+pub struct RestoreRecord {
     /// When the latest successful backup began.
     pub backup_began: Micros,
     /// The contents of the restored cluster.
-    pub found: Result<Restored, NotRestored>,
+    pub found: Result<RestoredData, RestoreError>,
 }
 
 /// The contents of a restored cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Restored {
+pub struct RestoredData {
     /// The hash of each event's payload, by the event's id.
     pub events: BTreeMap<String, String>,
     /// The number of deliveries that the cluster would send if it were resumed.
@@ -319,7 +319,7 @@ pub struct Restored {
 /// The reason that a restored cluster could not be read.
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
-pub enum NotRestored {
+pub enum RestoreError {
     /// A command failed, or the restored node exited.
     #[error("{0}")]
     Failed(String),
@@ -330,7 +330,7 @@ pub enum NotRestored {
 
 /// An injected fault, with the times at which it began and ended.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Fault {
+pub struct FaultRecord {
     /// When the fault began.
     pub began: Micros,
     /// When the fault was fully undone.
@@ -349,7 +349,7 @@ pub struct Fault {
 
 /// An observed leader change.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Leader {
+pub struct LeaderChange {
     /// When the change was observed.
     pub at: Micros,
     /// The new leader.
@@ -360,7 +360,7 @@ pub struct Leader {
 
 /// The lifetime of one process of a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Life {
+pub struct ProcessLifetime {
     /// The node's ID.
     pub node: u64,
     /// When the process started.
@@ -368,13 +368,13 @@ pub struct Life {
     /// When the process ended.
     pub ended: Micros,
     /// How the process ended.
-    pub end: End,
+    pub end: ProcessExit,
 }
 
 /// How a process ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum End {
+pub enum ProcessExit {
     /// The test harness killed the process.
     Killed,
     /// The test harness stopped the process gracefully.
@@ -388,7 +388,7 @@ pub enum End {
 /// The outcome of waiting for the cluster to become idle after the last fault. This is the last line of a complete
 /// history.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Rest {
+pub struct SettleRecord {
     /// The time by which the last fault had ended and publishing had stopped.
     pub healed: Micros,
     /// When the cluster finished its work or got stuck. `None` if it was still working or its status was unknown.
@@ -414,7 +414,7 @@ pub struct Rest {
 
 /// A delivery, as the cluster reports it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Delivery {
+pub struct DeliveryRecord {
     /// The tenant.
     pub tenant: String,
     /// The destination's ID.
@@ -431,7 +431,7 @@ pub struct Delivery {
 
 /// An attempt, as the cluster reports it. Its times are by the cluster's clock.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Attempt {
+pub struct AttemptRecord {
     /// The tenant.
     pub tenant: String,
     /// The destination's ID.
@@ -466,7 +466,7 @@ pub struct Attempt {
 
 /// A summary of one node's deliveries and attempts.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Replica {
+pub struct ReplicaSummary {
     /// The node's ID.
     pub node: u64,
     /// The total number of deliveries and attempts.
@@ -481,35 +481,35 @@ pub struct Replica {
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// The run's parameters.
-    pub run: Run,
+    pub run: RunParameters,
     /// The destinations.
-    pub destinations: Vec<Destination>,
+    pub destinations: Vec<DestinationRecord>,
     /// The publish calls.
-    pub publishes: Vec<Publish>,
+    pub publishes: Vec<PublishCall>,
     /// The events that the receivers got.
-    pub arrivals: Vec<Arrival>,
+    pub arrivals: Vec<EventArrival>,
     /// The commands for destinations.
-    pub orders: Vec<Order>,
+    pub commands: Vec<DestinationCommand>,
     /// The calls that read an event or a destination.
-    pub reads: Vec<Read>,
+    pub reads: Vec<ReadCall>,
     /// Backups that were restored.
-    pub restores: Vec<Restore>,
+    pub restores: Vec<RestoreRecord>,
     /// The faults that were injected.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<FaultRecord>,
     /// The observed leader changes.
-    pub leaders: Vec<Leader>,
+    pub leaders: Vec<LeaderChange>,
     /// The lifetimes of the node processes that ended during the run.
-    pub lives: Vec<Life>,
+    pub lifetimes: Vec<ProcessLifetime>,
     /// The outcome of waiting for the cluster to become idle, or `None` if the run was interrupted.
-    pub rest: Option<Rest>,
+    pub rest: Option<SettleRecord>,
     /// The deliveries that the cluster reported.
-    pub deliveries: Vec<Delivery>,
+    pub deliveries: Vec<DeliveryRecord>,
     /// The attempts that the cluster reported.
-    pub attempts: Vec<Attempt>,
+    pub attempts: Vec<AttemptRecord>,
     /// A summary of each node's data.
-    pub replicas: Vec<Replica>,
+    pub replicas: Vec<ReplicaSummary>,
     /// Whether the last line is truncated, which means that any later lines are lost too.
-    pub is_cut: bool,
+    pub is_truncated: bool,
 }
 
 impl History {
@@ -522,14 +522,14 @@ impl History {
             source,
         };
         let mut history = Self::default();
-        let mut began = false;
+        let mut started_at = false;
         let file = BufReader::new(File::open(&path).map_err(failed)?);
         let mut lines = file.lines().enumerate().peekable();
         while let Some((number, line)) = lines.next() {
             let record = match serde_json::from_str(&line.map_err(failed)?) {
                 Ok(record) => record,
                 Err(error) if error.is_eof() && lines.peek().is_none() => {
-                    history.is_cut = true;
+                    history.is_truncated = true;
                     break;
                 }
                 Err(source) => {
@@ -540,24 +540,26 @@ impl History {
                     });
                 }
             };
-            began |= matches!(record, Record::Run(_));
+            started_at |= matches!(record, HistoryRecord::Run(_));
             history.add(record);
         }
-        began.then_some(history).ok_or(HistoryError::Empty { path: name })
+        started_at
+            .then_some(history)
+            .ok_or(HistoryError::Empty { path: name })
     }
 
     /// Whether the final outcomes of the deliveries were read from an idle cluster. Outcomes that were read from a busy
     /// cluster may be outdated.
-    pub fn is_told(&self) -> bool {
-        let at_rest = self.rest.as_ref().is_some_and(|rest| rest.done.is_some());
-        at_rest && self.replicas.iter().any(|replica| replica.failed.is_none())
+    pub fn has_final_state(&self) -> bool {
+        let is_idle = self.rest.as_ref().is_some_and(|rest| rest.done.is_some());
+        is_idle && self.replicas.iter().any(|replica| replica.failed.is_none())
     }
 
     /// Returns why the history is incomplete, or `None` if it is complete. An incomplete history cannot be checked: it
     /// lacks the publish calls that were in flight, so their events would appear never to have been published.
-    pub fn broke_off(&self) -> Option<&'static str> {
+    pub fn incomplete_reason(&self) -> Option<&'static str> {
         match &self.rest {
-            _ if self.is_cut => {
+            _ if self.is_truncated => {
                 Some("the last line of the history is truncated, and any later lines are missing")
             }
             None => Some(
@@ -568,22 +570,22 @@ impl History {
     }
 
     /// Adds a record.
-    pub fn add(&mut self, record: Record) {
+    pub fn add(&mut self, record: HistoryRecord) {
         match record {
-            Record::Run(run) => self.run = run,
-            Record::Destination(destination) => self.destinations.push(destination),
-            Record::Publish(publish) => self.publishes.push(publish),
-            Record::Arrival(arrival) => self.arrivals.push(arrival),
-            Record::Order(order) => self.orders.push(order),
-            Record::Read(read) => self.reads.push(read),
-            Record::Restore(restore) => self.restores.push(restore),
-            Record::Fault(fault) => self.faults.push(fault),
-            Record::Leader(leader) => self.leaders.push(leader),
-            Record::Life(life) => self.lives.push(life),
-            Record::Rest(rest) => self.rest = Some(rest),
-            Record::Delivery(delivery) => self.deliveries.push(delivery),
-            Record::Attempt(attempt) => self.attempts.push(attempt),
-            Record::Replica(replica) => self.replicas.push(replica),
+            HistoryRecord::Run(run) => self.run = run,
+            HistoryRecord::Destination(destination) => self.destinations.push(destination),
+            HistoryRecord::Publish(publish) => self.publishes.push(publish),
+            HistoryRecord::Arrival(arrival) => self.arrivals.push(arrival),
+            HistoryRecord::Order(order) => self.commands.push(order),
+            HistoryRecord::Read(read) => self.reads.push(read),
+            HistoryRecord::Restore(restore) => self.restores.push(restore),
+            HistoryRecord::Fault(fault) => self.faults.push(fault),
+            HistoryRecord::Leader(leader) => self.leaders.push(leader),
+            HistoryRecord::Life(lifetime) => self.lifetimes.push(lifetime),
+            HistoryRecord::Rest(rest) => self.rest = Some(rest),
+            HistoryRecord::Delivery(delivery) => self.deliveries.push(delivery),
+            HistoryRecord::Attempt(attempt) => self.attempts.push(attempt),
+            HistoryRecord::Replica(replica) => self.replicas.push(replica),
         }
     }
 }
@@ -591,26 +593,26 @@ impl History {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::{Verdict, judge};
+    use crate::checker::{Verdict, check_history};
 
     /// Returns the verdict for a history with these lines.
-    fn verdict(text: &str) -> Verdict {
+    fn check_text(text: &str) -> Verdict {
         let directory = tempfile::tempdir().unwrap();
         std::fs::write(directory.path().join(FILE), text).unwrap();
-        judge(&History::read(directory.path()).unwrap()).verdict
+        check_history(&History::read(directory.path()).unwrap()).verdict
     }
 
     #[test]
-    fn a_history_without_its_end_proves_nothing_and_that_is_said() {
-        let sound = crate::rules::sound_history::sound();
-        let mut records = vec![Record::Run(sound.run)];
-        records.extend(sound.destinations.into_iter().map(Record::Destination));
-        records.extend(sound.publishes.into_iter().map(Record::Publish));
-        records.extend(sound.arrivals.into_iter().map(Record::Arrival));
-        records.extend(sound.deliveries.into_iter().map(Record::Delivery));
-        records.extend(sound.attempts.into_iter().map(Record::Attempt));
-        records.extend(sound.replicas.into_iter().map(Record::Replica));
-        records.extend(sound.rest.map(Record::Rest));
+    fn truncated_history_is_inconclusive() {
+        let sound = crate::rules::fixtures::valid_history();
+        let mut records = vec![HistoryRecord::Run(sound.run)];
+        records.extend(sound.destinations.into_iter().map(HistoryRecord::Destination));
+        records.extend(sound.publishes.into_iter().map(HistoryRecord::Publish));
+        records.extend(sound.arrivals.into_iter().map(HistoryRecord::Arrival));
+        records.extend(sound.deliveries.into_iter().map(HistoryRecord::Delivery));
+        records.extend(sound.attempts.into_iter().map(HistoryRecord::Attempt));
+        records.extend(sound.replicas.into_iter().map(HistoryRecord::Replica));
+        records.extend(sound.rest.map(HistoryRecord::Rest));
         let lines = records
             .iter()
             .map(|record| serde_json::to_string(record).unwrap() + "\n");
@@ -618,9 +620,9 @@ mod tests {
         let (last, before) = lines.split_last().unwrap();
         let (half, _) = last.split_at(last.len() / 2);
 
-        let whole = verdict(&lines.concat());
-        let cut = verdict(&(before.concat() + half));
-        let short = verdict(&before.concat());
+        let whole = check_text(&lines.concat());
+        let cut = check_text(&(before.concat() + half));
+        let short = check_text(&before.concat());
 
         assert_eq!(whole, Verdict::Valid);
         assert!(

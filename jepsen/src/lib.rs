@@ -1,5 +1,5 @@
 //! Tests whether Pushrail keeps its promises, with real processes, real faults and a recorded history. The checker uses
-//! only the public API and the requests that the receivers got. [`run`] records a history, [`judge`] checks it, and
+//! only the public API and the requests that the receivers got. [`run`] records a history, [`checker`] checks it, and
 //! [`report`] renders it.
 //!
 //! The cluster tests reuse some modules: [`process`], [`ports`], [`proxy`], [`sockets`], [`callers`], [`hostile`] and
@@ -8,16 +8,15 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
 pub mod callers;
-pub mod chance;
+pub mod checker;
 pub mod cli;
 pub mod cluster;
-mod drill;
+pub mod context;
 pub mod eventually;
 pub mod faults;
-pub mod gather;
+pub mod final_state;
 pub mod history;
 pub mod hostile;
-pub mod judge;
 pub mod node;
 pub mod plan;
 pub mod ports;
@@ -27,10 +26,11 @@ pub mod proxy;
 pub mod receiver;
 pub mod recorder;
 pub mod report;
+mod restore_drill;
+pub mod rng;
 pub mod rules;
 pub mod run;
 pub mod shim;
 pub mod sockets;
 pub mod tenants;
 pub mod workloads;
-pub mod world;

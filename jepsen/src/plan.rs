@@ -8,7 +8,7 @@ pub const EVENT_TYPES: [&str; 4] = ["order.paid", "order.sent", "invoice.sent", 
 
 /// An event type that is rejected by the receivers that act as database tables. A small share of the published events
 /// has this type.
-pub const UNFIT: &str = "order.legacy";
+pub const REJECTED_EVENT_TYPE: &str = "order.legacy";
 
 /// The maximum number of retries per delivery. A delivery runs out of retries only if its receiver's responses keep
 /// timing out for several minutes.
@@ -16,38 +16,40 @@ pub const RETRIES: usize = 50;
 
 /// How a receiver behaves when no fault affects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Habit {
+pub enum ReceiverBehavior {
     /// The receiver accepts every event.
-    Takes,
+    Accepts,
     /// For one in four events, the receiver responds to the first request with 503.
-    Hesitates,
+    FailsSomeOnce,
     /// The receiver permanently rejects one in four events, but accepts those events when they are replayed.
-    Refuses,
+    RejectsSome,
     /// The receiver is a table that accepts batches. It rejects a whole batch if any event in the batch has the type
-    /// [`UNFIT`].
+    /// [`REJECTED_EVENT_TYPE`].
     Inserts,
 }
 
 /// A destination that every tenant has.
 #[derive(Clone, Copy, Debug)]
-pub struct Place {
+pub struct DestinationSpec {
     /// The destination's ID.
     pub destination: &'static str,
     /// The first segments of the event types that are routed to this destination, such as `order` for `order.paid`.
     pub families: &'static [&'static str],
     /// How the destination's receiver behaves.
-    pub habit: Habit,
+    pub behavior: ReceiverBehavior,
     /// The delays before the first retries, in seconds. The last delay is used for all later retries. All delays are
     /// short, so that the deliveries finish within a run.
-    pub waits: &'static [u64],
+    pub retry_delays: &'static [u64],
 }
 
-impl Place {
+impl DestinationSpec {
     /// Returns the destination type.
     pub fn kind(&self) -> &'static str {
-        match self.habit {
-            Habit::Takes | Habit::Hesitates | Habit::Refuses => "webhook",
-            Habit::Inserts => "clickhouse",
+        match self.behavior {
+            ReceiverBehavior::Accepts | ReceiverBehavior::FailsSomeOnce | ReceiverBehavior::RejectsSome => {
+                "webhook"
+            }
+            ReceiverBehavior::Inserts => "clickhouse",
         }
     }
 }
@@ -62,52 +64,54 @@ pub const REFUNDS: &str = "refunds";
 pub const WAREHOUSE: &str = "warehouse";
 
 /// The destinations of every tenant.
-pub const PLACES: [Place; 5] = [
-    Place {
+pub const DESTINATIONS: [DestinationSpec; 5] = [
+    DestinationSpec {
         destination: ORDERS,
         families: &["order"],
-        habit: Habit::Takes,
-        waits: &[1],
+        behavior: ReceiverBehavior::Accepts,
+        retry_delays: &[1],
     },
-    Place {
+    DestinationSpec {
         destination: LEDGER,
         families: &["order", "invoice"],
-        habit: Habit::Takes,
-        waits: &[1],
+        behavior: ReceiverBehavior::Accepts,
+        retry_delays: &[1],
     },
     // The first retry waits 8 s, so it can become due during a partition. This tests that a node that is cut off does
     // not send a retry that it had already scheduled.
-    Place {
+    DestinationSpec {
         destination: "invoices",
         families: &["invoice"],
-        habit: Habit::Hesitates,
-        waits: &[8, 1],
+        behavior: ReceiverBehavior::FailsSomeOnce,
+        retry_delays: &[8, 1],
     },
-    Place {
+    DestinationSpec {
         destination: REFUNDS,
         families: &["refund"],
-        habit: Habit::Refuses,
-        waits: &[1],
+        behavior: ReceiverBehavior::RejectsSome,
+        retry_delays: &[1],
     },
-    Place {
+    DestinationSpec {
         destination: WAREHOUSE,
         families: &["order", "invoice", "refund"],
-        habit: Habit::Inserts,
-        waits: &[1],
+        behavior: ReceiverBehavior::Inserts,
+        retry_delays: &[1],
     },
 ];
 
 /// Returns the destinations to create for each tenant. If the run uses two versions of Pushrail, only webhooks are
 /// returned, because the older version may not support any other destination type.
-pub fn places(two_versions: bool) -> Vec<Place> {
-    let mut places = PLACES.to_vec();
-    places.retain(|place| !two_versions || place.kind() == "webhook");
-    places
+pub fn destination_specs(two_versions: bool) -> Vec<DestinationSpec> {
+    let mut specs = DESTINATIONS.to_vec();
+    specs.retain(|spec| !two_versions || spec.kind() == "webhook");
+    specs
 }
 
 /// Returns whether an event of this type is routed to a destination with these `families`. That is the case if
 /// `families` contains the type's first segment, such as `order` for `order.paid`.
 pub fn is_routed<S: AsRef<str>>(event_type: &str, families: &[S]) -> bool {
     let family = event_type.split('.').next();
-    families.iter().any(|one| Some(one.as_ref()) == family)
+    families
+        .iter()
+        .any(|candidate| Some(candidate.as_ref()) == family)
 }

@@ -13,21 +13,21 @@ use std::os::unix::net;
 /// the ports that services usually use.
 const FIRST: u16 = 18_000;
 const LAST: u16 = 32_000;
-/// The port numbers that appear in the test data saved from released versions of Pushrail. `Port::reserve` never picks
+/// The port numbers that appear in the test data saved from released versions of Pushrail. `ReservedPort::reserve` never picks
 /// them.
 const FIXED: RangeInclusive<u16> = 24_010..=24_032;
 /// The receiver's port in the test data saved from released versions of Pushrail. The destinations in that data send to
-/// this port. `Port::reserve` never picks it.
+/// this port. `ReservedPort::reserve` never picks it.
 pub const RELEASED_RECEIVER: u16 = 21_080;
 
 /// A reserved port on 127.0.0.1. No other test harness uses the port until this value is dropped.
 #[derive(Debug)]
-pub struct Port {
+pub struct ReservedPort {
     number: u16,
-    _held: Option<net::UnixDatagram>,
+    _lock: Option<net::UnixDatagram>,
 }
 
-impl Port {
+impl ReservedPort {
     /// Reserves a free port.
     ///
     /// # Panics
@@ -42,38 +42,38 @@ impl Port {
             }
             // Order: bind the port's abstract socket name before checking that the port is free, so that two processes
             // cannot both find it free.
-            let held = hold(number);
+            let held = lock_port(number);
             if held.is_ok() && TcpListener::bind((Ipv4Addr::LOCALHOST, number)).is_ok() {
                 return Self {
                     number,
-                    _held: held.ok(),
+                    _lock: held.ok(),
                 };
             }
         }
         panic!("there is no free port between {FIRST} and {LAST}");
     }
 
-    /// Reserves the port `number`, which must be one of the fixed ports that [`Port::reserve`] never returns.
+    /// Reserves the port `number`, which must be one of the fixed ports that [`ReservedPort::reserve`] never returns.
     ///
     /// # Panics
     /// Panics if the port is not a fixed one or is already reserved.
-    pub fn exactly(number: u16) -> Self {
+    pub fn reserve_fixed(number: u16) -> Self {
         assert!(
             is_fixed(number),
             "port {number} is not a fixed port; only the ports in the test data saved from released versions can be \
              reserved by number"
         );
-        let held = hold(number)
+        let held = lock_port(number)
             .unwrap_or_else(|error| panic!("port {number} is held by another test harness: {error}"));
         Self {
             number,
-            _held: Some(held),
+            _lock: Some(held),
         }
     }
 
     /// Wraps a port that another process has reserved on behalf of this process.
-    pub fn given(number: u16) -> Self {
-        Self { number, _held: None }
+    pub fn from_reserved(number: u16) -> Self {
+        Self { number, _lock: None }
     }
 
     /// Returns the port's loopback address.
@@ -87,7 +87,7 @@ fn is_fixed(number: u16) -> bool {
 }
 
 /// Binds the port's abstract socket name, which is unique on the machine.
-fn hold(number: u16) -> io::Result<net::UnixDatagram> {
+fn lock_port(number: u16) -> io::Result<net::UnixDatagram> {
     let name = net::SocketAddr::from_abstract_name(format!("pushrail-port-{number}"))?;
     net::UnixDatagram::bind_addr(&name)
 }
@@ -97,8 +97,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_port_is_given_twice_while_it_is_held() {
-        let held: Vec<Port> = (0..50).map(|_| Port::reserve()).collect();
+    fn reserved_ports_are_unique() {
+        let held: Vec<ReservedPort> = (0..50).map(|_| ReservedPort::reserve()).collect();
 
         let mut numbers: Vec<u16> = held.iter().map(|port| port.number).collect();
         numbers.sort_unstable();

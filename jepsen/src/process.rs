@@ -26,12 +26,12 @@ pub enum Signal {
 
 /// What happens to a process when the harness that started it exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outlives {
+pub enum OnHarnessExit {
     /// The process is killed, no matter how the harness exits.
-    Nothing,
+    Kill,
     /// The process keeps running if the harness is killed or detaches the process. Dropping the `Process` handle still
     /// kills it.
-    Harness,
+    KeepRunning,
 }
 
 /// A running process.
@@ -43,28 +43,28 @@ pub struct Process {
 
 impl Process {
     /// Starts `program` and appends its output to the file `log`.
-    pub fn spawn(program: &Path, args: &[String], outlives: Outlives, log: &Path) -> io::Result<Self> {
-        Self::spawn_in(&[], program, args, outlives, log)
+    pub fn spawn(program: &Path, args: &[String], on_exit: OnHarnessExit, log: &Path) -> io::Result<Self> {
+        Self::spawn_with_env(&[], program, args, on_exit, log)
     }
 
     /// Like [`Process::spawn`], with additional environment variables.
-    pub fn spawn_in(
+    pub fn spawn_with_env(
         environment: &[(String, String)],
         program: &Path,
         args: &[String],
-        outlives: Outlives,
+        on_exit: OnHarnessExit,
         log: &Path,
     ) -> io::Result<Self> {
         let out = OpenOptions::new().create(true).append(true).open(log)?;
-        let mut command = match outlives {
-            Outlives::Nothing => {
+        let mut command = match on_exit {
+            OnHarnessExit::Kill => {
                 // `setpriv` asks the kernel to kill the process when its parent dies, and then executes the program
                 // under the same process ID.
                 let mut command = Command::new("setpriv");
                 command.args(["--pdeathsig", "KILL", "--"]).arg(program);
                 command
             }
-            Outlives::Harness => Command::new(program),
+            OnHarnessExit::KeepRunning => Command::new(program),
         };
         command.args(args);
         // The `PUSHRAIL_` variables of the user's shell must not affect the test's nodes.
@@ -76,8 +76,8 @@ impl Process {
         command.envs(environment.iter().map(|(name, value)| (name, value)));
         command.stdin(Stdio::null()).stdout(out.try_clone()?).stderr(out);
         let name = command.get_program().display().to_string();
-        let child =
-            spawner(command).map_err(|error| io::Error::new(error.kind(), format!("run {name}: {error}")))?;
+        let child = spawn_on_dedicated_thread(command)
+            .map_err(|error| io::Error::new(error.kind(), format!("run {name}: {error}")))?;
         Ok(Self { child: Some(child) })
     }
 
@@ -103,7 +103,7 @@ impl Process {
     }
 
     /// Detaches the process, so that it keeps running.
-    pub fn let_be(mut self) {
+    pub fn detach(mut self) {
         self.child = None;
     }
 
@@ -126,16 +126,16 @@ impl Process {
     }
 
     /// Returns the exit status if the process has exited.
-    pub fn ended(&mut self) -> Option<ExitStatus> {
+    pub fn exit_status(&mut self) -> Option<ExitStatus> {
         self.child()
             .try_wait()
             .expect("failed to check whether a process has exited")
     }
 
     /// Waits for the process to exit on its own.
-    pub async fn end(&mut self, within: Duration) -> Result<ExitStatus, String> {
+    pub async fn wait_for_exit(&mut self, timeout: Duration) -> Result<ExitStatus, String> {
         let child = Mutex::new(self.child());
-        poll(within, || async {
+        poll(timeout, || async {
             let mut child = child.lock().unwrap_or_else(PoisonError::into_inner);
             match child.try_wait() {
                 Ok(Some(status)) => Ok(status),
@@ -155,51 +155,51 @@ impl Drop for Process {
     }
 }
 
-type Order = (Command, Sender<io::Result<Child>>);
+type SpawnRequest = (Command, Sender<io::Result<Child>>);
 
 /// Spawns `command` from a dedicated thread that lives as long as the harness. The kernel sends the parent-death signal
 /// when the *thread* that created the child exits, so spawning from a runtime's worker thread could kill the child
 /// early.
-fn spawner(command: Command) -> io::Result<Child> {
-    static SPAWNER: OnceLock<Mutex<Sender<Order>>> = OnceLock::new();
+fn spawn_on_dedicated_thread(command: Command) -> io::Result<Child> {
+    static SPAWNER: OnceLock<Mutex<Sender<SpawnRequest>>> = OnceLock::new();
     let spawner = SPAWNER.get_or_init(|| {
-        let (send, orders) = channel::<Order>();
+        let (send, requests) = channel::<SpawnRequest>();
         std::thread::spawn(move || {
-            for (mut command, reply) in orders {
+            for (mut command, reply) in requests {
                 // Sending fails only if the caller is gone. The child's handle is then dropped together with the reply.
                 drop(reply.send(command.spawn()));
             }
         });
         Mutex::new(send)
     });
-    let (reply, answer) = channel();
+    let (reply, response) = channel();
     spawner
         .lock()
         .unwrap_or_else(PoisonError::into_inner)
         .send((command, reply))
         .expect("the thread that spawns processes should be running");
-    answer
+    response
         .recv()
         .expect("the thread that spawns processes should reply")
 }
 
-/// Returns the path of the `pushrail` binary. It is in the same directory as the running executable, or in the parent
+/// Returns the path of the `pushrail_binary` binary. It is in the same directory as the running executable, or in the parent
 /// directory if that executable is a test.
 ///
 /// # Panics
 /// Panics if the binary is missing. `tests/run` builds it.
-pub fn pushrail() -> PathBuf {
-    beside("pushrail").expect(
+pub fn pushrail_binary() -> PathBuf {
+    find_sibling_binary("pushrail").expect(
         "the `pushrail` binary should be in the same directory as this program; `tests/run` builds it",
     )
 }
 
 /// Looks for the binary `name` in the directory of the running executable. Also looks in the parent directory, which is
 /// where a test executable finds it.
-pub fn beside(name: &str) -> Option<PathBuf> {
-    let here = std::env::current_exe().ok()?;
-    let mut near = here.ancestors().skip(1).take(2);
-    near.find_map(|directory| Some(directory.join(name)).filter(|path| path.is_file()))
+pub fn find_sibling_binary(name: &str) -> Option<PathBuf> {
+    let current_exe = std::env::current_exe().ok()?;
+    let mut directories = current_exe.ancestors().skip(1).take(2);
+    directories.find_map(|directory| Some(directory.join(name)).filter(|path| path.is_file()))
 }
 
 /// Reads a size in KiB from `/proc/PID/status`, such as `VmHWM` for the process's peak memory.
@@ -214,7 +214,7 @@ pub fn status_kib(pid: u32, name: &str) -> u64 {
 }
 
 /// Returns the last lines of a log file, for an error message.
-pub fn tail(log: &Path, lines: usize) -> String {
+pub fn log_tail(log: &Path, lines: usize) -> String {
     let text = fs::read(log).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
     let all: Vec<&str> = text.lines().collect();
@@ -225,18 +225,18 @@ pub fn tail(log: &Path, lines: usize) -> String {
 mod tests {
     use super::*;
 
-    fn cat() -> Process {
+    fn spawn_sleep() -> Process {
         let log = tempfile::NamedTempFile::new().unwrap();
         Process::spawn(
             Path::new("sleep"),
             &[String::from("1000")],
-            Outlives::Nothing,
+            OnHarnessExit::Kill,
             log.path(),
         )
         .unwrap()
     }
 
-    fn state(pid: u32) -> Option<String> {
+    fn process_state(pid: u32) -> Option<String> {
         let status = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
         status
             .rsplit(')')
@@ -247,32 +247,32 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_process_stands_still_goes_on_and_ends_as_it_is_told() {
-        let mut process = cat();
+    async fn signals_suspend_resume_and_terminate() {
+        let mut process = spawn_sleep();
         let pid = process.pid();
 
         process.signal(Signal::Stop);
         poll(Duration::from_secs(10), || async {
-            (state(pid).as_deref() == Some("T"))
+            (process_state(pid).as_deref() == Some("T"))
                 .then_some(())
-                .ok_or(format!("{:?}", state(pid)))
+                .ok_or(format!("{:?}", process_state(pid)))
         })
         .await
         .unwrap();
         process.signal(Signal::Cont);
         process.signal(Signal::Term);
-        let ended = process.end(Duration::from_secs(10)).await.unwrap();
+        let ended = process.wait_for_exit(Duration::from_secs(10)).await.unwrap();
 
         assert!(!ended.success());
     }
 
     #[test]
-    fn a_dropped_handle_leaves_no_process_behind() {
-        let process = cat();
+    fn dropping_handle_kills_process() {
+        let process = spawn_sleep();
         let pid = process.pid();
 
         drop(process);
 
-        assert_eq!(state(pid), None);
+        assert_eq!(process_state(pid), None);
     }
 }

@@ -7,39 +7,39 @@ use std::future::Future;
 use std::time::{Duration, Instant};
 
 /// The delay between two polls.
-const PAUSE: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A poll that takes longer than this counts as unanswered.
-const LOOK: Duration = Duration::from_secs(30);
+const POLL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long to wait for a cluster.
 #[derive(Clone, Copy, Debug)]
-pub struct Patience {
+pub struct WaitLimits {
     /// The cluster counts as stuck after this long without progress. The value must be longer than any retry delay.
-    pub still: Duration,
+    pub stall: Duration,
     /// The total time limit, even if there is progress.
-    pub most: Duration,
+    pub total: Duration,
 }
 
-impl Patience {
+impl WaitLimits {
     /// The limits for a cluster in which no node has failed.
-    pub const USUAL: Self = Self {
-        still: Duration::from_secs(60),
-        most: Duration::from_secs(600),
+    pub const DEFAULT: Self = Self {
+        stall: Duration::from_secs(60),
+        total: Duration::from_secs(600),
     };
     /// The shorter limits that apply after a node has exited unexpectedly. That exit has already failed the run, so
     /// waiting longer would not change the verdict.
-    pub const FAILED: Self = Self {
-        still: Duration::from_secs(10),
-        most: Duration::from_secs(20),
+    pub const AFTER_FAILURE: Self = Self {
+        stall: Duration::from_secs(10),
+        total: Duration::from_secs(20),
     };
 }
 
 /// The result of one poll.
-pub enum Look<T, S> {
+pub enum PollResult<T, S> {
     /// The condition holds.
     Done(T),
     /// The condition does not hold yet.
-    Moves {
+    Pending {
         /// A value that shows the cluster's progress. The cluster has made progress if the value differs from the
         /// previous poll's.
         state: S,
@@ -50,60 +50,62 @@ pub enum Look<T, S> {
 
 /// The reason that a wait ended before its condition held.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Unmet {
+pub enum WaitError {
     /// The cluster is stuck. Contains a description of the unfinished work.
-    Still(String),
+    Stalled(String),
     /// It is unknown whether the cluster would have finished.
     Unknown(String),
 }
 
-impl fmt::Display for Unmet {
+impl fmt::Display for WaitError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Still(why) | Self::Unknown(why) => f.write_str(why),
+            Self::Stalled(reason) | Self::Unknown(reason) => f.write_str(reason),
         }
     }
 }
 
-/// Polls the cluster by calling `look` until `look` reports that the awaited condition holds, or until a time limit in
-/// `patience` is reached. `look` is passed the time since the cluster last made progress. It returns `Err` if the
+/// Polls the cluster by calling `probe` until `probe` reports that the awaited condition holds, or until a time limit in
+/// `limits` is reached. `probe` is passed the time since the cluster last made progress. It returns `Err` if the
 /// cluster did not respond.
-pub async fn while_it_moves<T, S, F, Fut>(patience: Patience, mut look: F) -> Result<T, Unmet>
+pub async fn poll_while_progressing<T, S, F, Fut>(limits: WaitLimits, mut probe: F) -> Result<T, WaitError>
 where
     S: PartialEq,
     F: FnMut(Duration) -> Fut,
-    Fut: Future<Output = Result<Look<T, S>, String>>,
+    Fut: Future<Output = Result<PollResult<T, S>, String>>,
 {
-    let mut tracker = Tracker::new(patience);
-    let mut saw = String::from("no node responded");
+    let mut tracker = ProgressTracker::new(limits);
+    let mut last_seen = String::from("no node responded");
     let mut last = Instant::now();
     loop {
-        let seen = match tokio::time::timeout(LOOK.min(patience.most), look(tracker.silent)).await {
-            Ok(Ok(Look::Done(value))) => return Ok(value),
-            Ok(Ok(Look::Moves { state, missing })) => {
-                saw = missing;
-                Some(state)
-            }
-            Ok(Err(why)) => {
-                saw = why;
-                None
-            }
-            Err(_) => None,
-        };
-        let end = tracker.add(seen, last.elapsed());
+        let seen =
+            match tokio::time::timeout(POLL_TIMEOUT.min(limits.total), probe(tracker.since_progress)).await {
+                Ok(Ok(PollResult::Done(value))) => return Ok(value),
+                Ok(Ok(PollResult::Pending { state, missing })) => {
+                    last_seen = missing;
+                    Some(state)
+                }
+                Ok(Err(reason)) => {
+                    last_seen = reason;
+                    None
+                }
+                Err(_) => None,
+            };
+        let end = tracker.record_poll(seen, last.elapsed());
         last = Instant::now();
         match end {
-            None => tokio::time::sleep(PAUSE).await,
-            Some(End::Still) => return Err(Unmet::Still(saw)),
-            Some(End::Silent) => {
-                let silent = (patience.still * 2).as_secs();
-                let why = format!("no progress for {silent} s, and some polls got no response: {saw}");
-                return Err(Unmet::Unknown(why));
+            None => tokio::time::sleep(POLL_INTERVAL).await,
+            Some(ExceededLimit::Stalled) => return Err(WaitError::Stalled(last_seen)),
+            Some(ExceededLimit::Unresponsive) => {
+                let silent = (limits.stall * 2).as_secs();
+                let reason =
+                    format!("no progress for {silent} s, and some polls got no response: {last_seen}");
+                return Err(WaitError::Unknown(reason));
             }
-            Some(End::Late) => {
-                let most = patience.most.as_secs();
-                return Err(Unmet::Unknown(format!(
-                    "the cluster was still working after {most} s: {saw}"
+            Some(ExceededLimit::TimedOut) => {
+                let total = limits.total.as_secs();
+                return Err(WaitError::Unknown(format!(
+                    "the cluster was still working after {total} s: {last_seen}"
                 )));
             }
         }
@@ -111,54 +113,54 @@ where
 }
 
 /// Tracks progress across polls.
-struct Tracker<S> {
-    patience: Patience,
+struct ProgressTracker<S> {
+    limits: WaitLimits,
     state: Option<S>,
     /// How long the cluster has answered every poll with an unchanged state.
-    still: Duration,
+    unchanged_for: Duration,
     /// The time since the last progress. Unlike `still`, it includes polls that the cluster did not answer.
-    silent: Duration,
+    since_progress: Duration,
     all: Duration,
 }
 
 /// The limit that was reached.
 #[derive(Debug, PartialEq, Eq)]
-enum End {
-    Still,
-    Silent,
-    Late,
+enum ExceededLimit {
+    Stalled,
+    Unresponsive,
+    TimedOut,
 }
 
-impl<S: PartialEq> Tracker<S> {
-    fn new(patience: Patience) -> Self {
+impl<S: PartialEq> ProgressTracker<S> {
+    fn new(limits: WaitLimits) -> Self {
         Self {
-            patience,
+            limits,
             state: None,
-            still: Duration::ZERO,
-            silent: Duration::ZERO,
+            unchanged_for: Duration::ZERO,
+            since_progress: Duration::ZERO,
             all: Duration::ZERO,
         }
     }
 
-    /// Records the result of a poll, which is `None` if the cluster did not respond. `passed` is the time since the
+    /// Records the result of a poll, which is `None` if the cluster did not respond. `elapsed` is the time since the
     /// previous poll. Returns the limit that was reached, if any.
-    fn add(&mut self, state: Option<S>, passed: Duration) -> Option<End> {
-        self.all += passed;
-        self.silent += passed;
+    fn record_poll(&mut self, state: Option<S>, elapsed: Duration) -> Option<ExceededLimit> {
+        self.all += elapsed;
+        self.since_progress += elapsed;
         if state.is_none() {
-            self.still = Duration::ZERO;
+            self.unchanged_for = Duration::ZERO;
         } else if state == self.state {
             // Cap the time that one poll adds, so that a stall of the test machine is not blamed on the cluster.
-            self.still += passed.min(PAUSE * 2);
+            self.unchanged_for += elapsed.min(POLL_INTERVAL * 2);
         } else {
-            (self.state, self.still, self.silent) = (state, Duration::ZERO, Duration::ZERO);
+            (self.state, self.unchanged_for, self.since_progress) = (state, Duration::ZERO, Duration::ZERO);
         }
-        if self.still >= self.patience.still {
-            Some(End::Still)
-        } else if self.silent >= self.patience.still * 2 {
-            Some(End::Silent)
+        if self.unchanged_for >= self.limits.stall {
+            Some(ExceededLimit::Stalled)
+        } else if self.since_progress >= self.limits.stall * 2 {
+            Some(ExceededLimit::Unresponsive)
         } else {
-            (self.all >= self.patience.most).then_some(End::Late)
+            (self.all >= self.limits.total).then_some(ExceededLimit::TimedOut)
         }
     }
 }
@@ -167,35 +169,49 @@ impl<S: PartialEq> Tracker<S> {
 mod tests {
     use super::*;
 
-    /// Returns when and why the wait ends, if `look` is polled once a second.
-    fn ends(look: impl Fn(u64) -> Option<u64>) -> Option<(u64, End)> {
-        let mut tracker = Tracker::new(Patience::USUAL);
-        (1..=1_000).find_map(|second| Some((second, tracker.add(look(second), Duration::from_secs(1))?)))
+    /// Returns when and why the wait ends, if `probe` is polled once a second.
+    fn simulate_wait(probe: impl Fn(u64) -> Option<u64>) -> Option<(u64, ExceededLimit)> {
+        let mut tracker = ProgressTracker::new(WaitLimits::DEFAULT);
+        (1..=1_000).find_map(|second| {
+            Some((
+                second,
+                tracker.record_poll(probe(second), Duration::from_secs(1))?,
+            ))
+        })
     }
 
     #[test]
-    fn what_moves_has_ten_minutes() {
-        assert_eq!(ends(Some), Some((600, End::Late)));
-        assert_eq!(ends(|second| Some(second / 50)), Some((600, End::Late)));
+    fn progressing_cluster_gets_ten_minutes() {
+        assert_eq!(simulate_wait(Some), Some((600, ExceededLimit::TimedOut)));
+        assert_eq!(
+            simulate_wait(|second| Some(second / 50)),
+            Some((600, ExceededLimit::TimedOut))
+        );
     }
 
     #[test]
-    fn what_answers_and_shows_the_same_for_a_minute_stands_still() {
-        assert_eq!(ends(|second| Some(second.min(100))), Some((160, End::Still)));
+    fn unchanged_minute_counts_as_stall() {
+        assert_eq!(
+            simulate_wait(|second| Some(second.min(100))),
+            Some((160, ExceededLimit::Stalled))
+        );
     }
 
     #[test]
-    fn of_what_does_not_always_answer_nobody_can_say_whether_it_stands_still() {
-        assert_eq!(ends(|_| None), Some((120, End::Silent)));
-        let now_and_then = |second: u64| (!second.is_multiple_of(30)).then_some(7);
-        assert_eq!(ends(now_and_then), Some((121, End::Silent)));
+    fn missed_polls_make_stall_inconclusive() {
+        assert_eq!(simulate_wait(|_| None), Some((120, ExceededLimit::Unresponsive)));
+        let intermittent = |second: u64| (!second.is_multiple_of(30)).then_some(7);
+        assert_eq!(
+            simulate_wait(intermittent),
+            Some((121, ExceededLimit::Unresponsive))
+        );
     }
 
     #[test]
-    fn a_machine_that_stands_still_is_not_the_cluster() {
-        let mut tracker = Tracker::new(Patience::USUAL);
+    fn host_pause_is_not_cluster_stall() {
+        let mut tracker = ProgressTracker::new(WaitLimits::DEFAULT);
 
-        assert_eq!(tracker.add(Some(1), Duration::from_secs(1)), None);
-        assert_eq!(tracker.add(Some(1), Duration::from_secs(100)), None);
+        assert_eq!(tracker.record_poll(Some(1), Duration::from_secs(1)), None);
+        assert_eq!(tracker.record_poll(Some(1), Duration::from_secs(100)), None);
     }
 }

@@ -14,56 +14,56 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::ports::Port;
-use crate::sockets::process_at;
+use crate::ports::ReservedPort;
+use crate::sockets::find_connection_owner;
 
 /// A node ID.
-type Id = u64;
+type NodeId = u64;
 
 /// The cut links, the slow links, and the node ID of each process.
 #[derive(Default)]
-struct Plan {
-    cut: HashSet<(Id, Id)>,
-    slow: HashMap<(Id, Id), Duration>,
-    pids: HashMap<u32, Id>,
+struct LinkRules {
+    cut: HashSet<(NodeId, NodeId)>,
+    slow: HashMap<(NodeId, NodeId), Duration>,
+    pids: HashMap<u32, NodeId>,
 }
 
 /// The simulated network of one cluster, with all links between its nodes.
-pub struct Network {
-    plan: Arc<Mutex<Plan>>,
+pub struct SimulatedNetwork {
+    plan: Arc<Mutex<LinkRules>>,
     changed: watch::Sender<u64>,
     proxies: Mutex<Vec<Proxy>>,
 }
 
 struct Proxy {
-    port: Port,
-    node: Id,
+    port: ReservedPort,
+    node: NodeId,
     _task: AbortOnDropHandle<()>,
 }
 
-impl Network {
+impl SimulatedNetwork {
     /// Starts a proxy in front of each node's peer address.
-    pub async fn before(nodes: &[(Id, SocketAddr)]) -> Self {
+    pub async fn with_proxies(nodes: &[(NodeId, SocketAddr)]) -> Self {
         let network = Self {
             plan: Arc::default(),
             changed: watch::Sender::new(0),
             proxies: Mutex::default(),
         };
-        for &(node, behind) in nodes {
-            network.add(node, behind).await;
+        for &(node, upstream) in nodes {
+            network.add_proxy(node, upstream).await;
         }
         network
     }
 
     /// Starts a proxy for a joining node.
-    pub async fn add(&self, node: Id, behind: SocketAddr) {
-        let port = Port::reserve();
+    pub async fn add_proxy(&self, node: NodeId, upstream: SocketAddr) {
+        let port = ReservedPort::reserve();
         let listener = TcpListener::bind(port.address())
             .await
             .expect("the reserved port is free");
-        let links = Links {
+        let links = InboundLinks {
             to: node,
-            behind,
+            upstream,
             plan: Arc::clone(&self.plan),
             changed: self.changed.subscribe(),
         };
@@ -80,7 +80,7 @@ impl Network {
     }
 
     /// Returns the proxy address at which other nodes reach `node`.
-    pub fn address(&self, node: Id) -> SocketAddr {
+    pub fn address(&self, node: NodeId) -> SocketAddr {
         let proxies = self.proxies();
         let proxy = proxies.iter().find(|proxy| proxy.node == node);
         proxy
@@ -90,28 +90,28 @@ impl Network {
     }
 
     /// Records that process `pid` belongs to `node`. Call this every time the node starts.
-    pub fn is(&self, node: Id, pid: u32) {
-        self.change(|plan| {
+    pub fn register_process(&self, node: NodeId, pid: u32) {
+        self.update_rules(|plan| {
             plan.pids.retain(|_, id| *id != node);
             plan.pids.insert(pid, node);
         });
     }
 
     /// Returns the node that a process belongs to.
-    pub fn node_of(&self, pid: u32) -> Option<Id> {
+    pub fn node_for_pid(&self, pid: u32) -> Option<NodeId> {
         let plan = self.plan.lock().unwrap_or_else(PoisonError::into_inner);
         plan.pids.get(&pid).copied()
     }
 
     /// Cuts a node off from all others, in both directions.
-    pub fn isolate(&self, node: Id) {
-        let others: Vec<Id> = self
+    pub fn isolate(&self, node: NodeId) {
+        let others: Vec<NodeId> = self
             .proxies()
             .iter()
             .map(|proxy| proxy.node)
             .filter(|id| *id != node)
             .collect();
-        self.change(|plan| {
+        self.update_rules(|plan| {
             for other in others {
                 plan.cut.insert((node, other));
                 plan.cut.insert((other, node));
@@ -120,42 +120,42 @@ impl Network {
     }
 
     /// Cuts one direction: connections that `from` opens to `to` carry neither requests nor responses.
-    pub fn cut(&self, from: Id, to: Id) {
-        self.change(|plan| {
+    pub fn cut_link(&self, from: NodeId, to: NodeId) {
+        self.update_rules(|plan| {
             plan.cut.insert((from, to));
         });
     }
 
-    /// Delays each chunk of data by `by`, in both directions, on connections that `from` opens to `to`.
-    pub fn slow(&self, from: Id, to: Id, by: Duration) {
-        self.change(|plan| {
-            plan.slow.insert((from, to), by);
+    /// Delays each chunk of data by `delay`, in both directions, on connections that `from` opens to `to`.
+    pub fn delay_link(&self, from: NodeId, to: NodeId, delay: Duration) {
+        self.update_rules(|plan| {
+            plan.slow.insert((from, to), delay);
         });
     }
 
     /// Restores every link.
     pub fn heal(&self) {
-        self.change(|plan| {
+        self.update_rules(|plan| {
             plan.cut.clear();
             plan.slow.clear();
         });
     }
 
-    fn change(&self, change: impl FnOnce(&mut Plan)) {
+    fn update_rules(&self, change: impl FnOnce(&mut LinkRules)) {
         change(&mut self.plan.lock().unwrap_or_else(PoisonError::into_inner));
         self.changed.send_modify(|revision| *revision += 1);
     }
 }
 
 #[derive(Clone)]
-struct Links {
-    to: Id,
-    behind: SocketAddr,
-    plan: Arc<Mutex<Plan>>,
+struct InboundLinks {
+    to: NodeId,
+    upstream: SocketAddr,
+    plan: Arc<Mutex<LinkRules>>,
     changed: watch::Receiver<u64>,
 }
 
-impl Links {
+impl InboundLinks {
     async fn serve(self, listener: TcpListener) {
         let mut open = Vec::new();
         loop {
@@ -164,50 +164,52 @@ impl Links {
             };
             open.retain(|link: &AbortOnDropHandle<()>| !link.is_finished());
             open.push(AbortOnDropHandle::new(tokio::spawn(
-                self.clone().carry(stream, caller),
+                self.clone().proxy_connection(stream, caller),
             )));
         }
     }
 
-    async fn carry(mut self, near: TcpStream, caller: SocketAddr) {
+    async fn proxy_connection(mut self, inbound: TcpStream, caller: SocketAddr) {
         // Look up the calling process on a blocking thread, because the lookup scans all of `/proc` and would delay
         // other links.
-        let Ok(here) = near.local_addr() else {
+        let Ok(local_address) = inbound.local_addr() else {
             return;
         };
-        let Ok(from) = tokio::task::spawn_blocking(move || process_at(caller, here)).await else {
+        let Ok(from) =
+            tokio::task::spawn_blocking(move || find_connection_owner(caller, local_address)).await
+        else {
             return;
         };
-        self.open(from).await;
+        self.wait_until_open(from).await;
         // If the node is down and refuses the connection, the proxy closes the client's connection too.
-        let Ok(far) = TcpStream::connect(self.behind).await else {
+        let Ok(outbound) = TcpStream::connect(self.upstream).await else {
             return;
         };
-        if near
+        if inbound
             .set_nodelay(true)
-            .and_then(|()| far.set_nodelay(true))
+            .and_then(|()| outbound.set_nodelay(true))
             .is_err()
         {
             return;
         }
-        let (near_read, near_write) = near.into_split();
-        let (far_read, far_write) = far.into_split();
+        let (inbound_read, inbound_write) = inbound.into_split();
+        let (outbound_read, outbound_write) = outbound.into_split();
         let mut back = self.clone();
         tokio::select! {
-            () = self.pump(from, near_read, far_write) => {}
-            () = back.pump(from, far_read, near_write) => {}
+            () = self.forward_bytes(from, inbound_read, outbound_write) => {}
+            () = back.forward_bytes(from, outbound_read, inbound_write) => {}
         }
     }
 
-    async fn pump(&mut self, from: Option<u32>, mut read: OwnedReadHalf, mut write: OwnedWriteHalf) {
+    async fn forward_bytes(&mut self, from: Option<u32>, mut read: OwnedReadHalf, mut write: OwnedWriteHalf) {
         let mut buffer = vec![0; 64 * 1024];
         loop {
             let Ok(count @ 1..) = read.read(&mut buffer).await else {
                 return;
             };
-            self.open(from).await;
-            if let Some(by) = self.slowed(from) {
-                tokio::time::sleep(by).await;
+            self.wait_until_open(from).await;
+            if let Some(delay) = self.link_delay(from) {
+                tokio::time::sleep(delay).await;
             }
             if write.write_all(&buffer[..count]).await.is_err() {
                 return;
@@ -215,7 +217,7 @@ impl Links {
         }
     }
 
-    fn slowed(&self, from: Option<u32>) -> Option<Duration> {
+    fn link_delay(&self, from: Option<u32>) -> Option<Duration> {
         let plan = self.plan.lock().unwrap_or_else(PoisonError::into_inner);
         let from = plan.pids.get(&from?)?;
         plan.slow.get(&(*from, self.to)).copied()
@@ -223,14 +225,14 @@ impl Links {
 
     /// Waits until the link from process `from` is not cut. The process's node is looked up on every check, because a
     /// process may connect before it is registered as a node.
-    async fn open(&mut self, from: Option<u32>) {
+    async fn wait_until_open(&mut self, from: Option<u32>) {
         let (plan, to) = (Arc::clone(&self.plan), self.to);
         let cut = || {
             let plan = plan.lock().unwrap_or_else(PoisonError::into_inner);
             let from = from.and_then(|pid| plan.pids.get(&pid));
             from.is_some_and(|from| plan.cut.contains(&(*from, to)))
         };
-        // An error means that the `Network`, which owns the channel's sender, has been dropped. Ignore it, because the
+        // An error means that the `SimulatedNetwork`, which owns the channel's sender, has been dropped. Ignore it, because the
         // wait should end in that case too.
         drop(self.changed.wait_for(|_| !cut()).await);
     }
@@ -239,7 +241,7 @@ impl Links {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::eventually::{eventually, throughout};
+    use crate::eventually::{assert_holds_for, eventually};
 
     /// Echoes every byte.
     async fn echo(listener: TcpListener) {
@@ -253,22 +255,22 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_cut_link_carries_nothing_and_loses_nothing() {
+    async fn cut_link_holds_data_until_healed() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let network = Network::before(&[(1, listener.local_addr().unwrap())]).await;
+        let network = SimulatedNetwork::with_proxies(&[(1, listener.local_addr().unwrap())]).await;
         tokio::spawn(echo(listener));
-        network.is(2, std::process::id());
+        network.register_process(2, std::process::id());
         let mut stream = TcpStream::connect(network.address(1)).await.unwrap();
-        let mut answer = [0; 1];
+        let mut response = [0; 1];
         stream.write_all(b"a").await.unwrap();
-        stream.read_exact(&mut answer).await.unwrap();
-        assert_eq!(&answer, b"a");
+        stream.read_exact(&mut response).await.unwrap();
+        assert_eq!(&response, b"a");
 
-        network.cut(2, 1);
+        network.cut_link(2, 1);
         stream.write_all(b"b").await.unwrap();
         let mut second = TcpStream::connect(network.address(1)).await.unwrap();
         second.write_all(b"c").await.unwrap();
-        throughout("nothing comes through", Duration::from_millis(200), || async {
+        assert_holds_for("nothing comes through", Duration::from_millis(200), || async {
             let mut peeked = [0; 1];
             match stream
                 .try_read(&mut peeked)
@@ -281,20 +283,20 @@ mod tests {
         .await;
         network.heal();
 
-        stream.read_exact(&mut answer).await.unwrap();
-        assert_eq!(&answer, b"b");
-        second.read_exact(&mut answer).await.unwrap();
-        assert_eq!(&answer, b"c");
+        stream.read_exact(&mut response).await.unwrap();
+        assert_eq!(&response, b"b");
+        second.read_exact(&mut response).await.unwrap();
+        assert_eq!(&response, b"c");
     }
 
     #[tokio::test]
-    async fn another_s_link_is_not_cut() {
+    async fn cut_does_not_affect_other_links() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let network = Network::before(&[(1, listener.local_addr().unwrap())]).await;
+        let network = SimulatedNetwork::with_proxies(&[(1, listener.local_addr().unwrap())]).await;
         tokio::spawn(echo(listener));
-        network.is(3, std::process::id());
+        network.register_process(3, std::process::id());
 
-        network.cut(2, 1);
+        network.cut_link(2, 1);
 
         let mut stream = TcpStream::connect(network.address(1)).await.unwrap();
         stream.write_all(b"a").await.unwrap();

@@ -17,11 +17,11 @@ use axum::response::{IntoResponse as _, Response};
 use tokio::net::TcpListener;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::callers::{Caller, Prompt};
-use crate::history::{Arrival, Record};
-use crate::plan::{Habit, PLACES, TENANTS};
-use crate::ports::Port;
-use crate::recorder::{Recorder, hash};
+use crate::callers::{CallerInfo, NoDelayListener};
+use crate::history::{EventArrival, HistoryRecord};
+use crate::plan::{DESTINATIONS, ReceiverBehavior, TENANTS};
+use crate::ports::ReservedPort;
+use crate::recorder::{HistoryRecorder, payload_hash};
 
 mod table;
 mod webhook;
@@ -34,83 +34,83 @@ const BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The fault that currently affects a destination's receivers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Mood {
+pub enum FailureMode {
     /// No fault is active.
     #[default]
-    Usual,
+    Healthy,
     /// Every request gets a 503 response.
     Fails,
     /// Requests hang until the sender times out.
     Hangs,
     /// The connection is closed without a response.
-    BreaksOff,
+    Disconnects,
 }
 
 /// A function that maps a process ID to its node.
-pub type Names = Arc<dyn Fn(u32) -> Option<u64> + Send + Sync>;
+pub type NodeLookup = Arc<dyn Fn(u32) -> Option<u64> + Send + Sync>;
 
 /// The receivers of all destinations.
 pub struct Receiver {
-    port: Port,
-    shared: Arc<Shared>,
+    port: ReservedPort,
+    shared: Arc<ReceiverState>,
     _server: AbortOnDropHandle<()>,
 }
 
-struct Shared {
-    recorder: Recorder,
-    names: Names,
-    places: BTreeMap<String, Place>,
-    came: AtomicU64,
-    taken: AtomicU64,
+struct ReceiverState {
+    recorder: HistoryRecorder,
+    node_lookup: NodeLookup,
+    endpoints: BTreeMap<String, ReceiverEndpoint>,
+    request_count: AtomicU64,
+    accepted_count: AtomicU64,
 }
 
-struct Place {
+struct ReceiverEndpoint {
     tenant: String,
     destination: String,
-    habit: Habit,
-    state: Mutex<PlaceState>,
+    behavior: ReceiverBehavior,
+    state: Mutex<EndpointState>,
 }
 
 #[derive(Default)]
-struct PlaceState {
-    mood: Mood,
+struct EndpointState {
+    failure_mode: FailureMode,
     secrets: Vec<String>,
     seen: HashSet<String>,
 }
 
 /// A parsed request, and the response to send if no fault is active.
-struct Understood {
+struct ParsedRequest {
     /// The id of each event, and the hash of its payload.
     events: Vec<(String, String)>,
     signed_by: Vec<usize>,
-    answer: Response,
+    response: Response,
 }
 
-impl Place {
-    fn state(&self) -> MutexGuard<'_, PlaceState> {
+impl ReceiverEndpoint {
+    fn state(&self) -> MutexGuard<'_, EndpointState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn understand(&self, headers: &HeaderMap, body: &[u8]) -> Understood {
+    fn parse_request(&self, headers: &HeaderMap, body: &[u8]) -> ParsedRequest {
         let mut state = self.state();
-        match self.habit {
-            Habit::Takes | Habit::Hesitates | Habit::Refuses => {
-                let event = webhook::event(headers);
+        match self.behavior {
+            ReceiverBehavior::Accepts | ReceiverBehavior::FailsSomeOnce | ReceiverBehavior::RejectsSome => {
+                let event = webhook::event_id(headers);
                 let seen = !state.seen.insert(event.clone());
-                Understood {
-                    signed_by: webhook::signed_by(&state.secrets, headers, body),
-                    answer: webhook::answer(self.habit, &event, seen).into_response(),
-                    events: vec![(event, hash(body))],
+                ParsedRequest {
+                    signed_by: webhook::matching_secrets(&state.secrets, headers, body),
+                    response: webhook::response_status(self.behavior, &event, seen).into_response(),
+                    events: vec![(event, payload_hash(body))],
                 }
             }
-            Habit::Inserts => {
-                let rows = table::rows(body);
-                Understood {
-                    signed_by: table::signed_by(&state.secrets, headers),
-                    answer: table::answer(&rows),
+            ReceiverBehavior::Inserts => {
+                let rows = table::parse_rows(body);
+                ParsedRequest {
+                    signed_by: table::matching_passwords(&state.secrets, headers),
+                    response: table::insert_response(&rows),
                     events: rows
                         .into_iter()
-                        .map(|row| (row.event_id, hash(row.payload.as_bytes())))
+                        .map(|row| (row.event_id, payload_hash(row.payload.as_bytes())))
                         .collect(),
                 }
             }
@@ -120,33 +120,35 @@ impl Place {
 
 impl Receiver {
     /// Starts the server.
-    pub async fn start(recorder: Recorder, names: Names) -> io::Result<Self> {
-        let port = Port::reserve();
+    pub async fn start(recorder: HistoryRecorder, node_lookup: NodeLookup) -> io::Result<Self> {
+        let port = ReservedPort::reserve();
         let listener = TcpListener::bind(port.address()).await?;
-        let places = TENANTS.iter().flat_map(|tenant| {
-            PLACES.iter().map(|place| {
-                let known = Place {
+        let endpoints = TENANTS.iter().flat_map(|tenant| {
+            DESTINATIONS.iter().map(|spec| {
+                let known = ReceiverEndpoint {
                     tenant: (*tenant).to_owned(),
-                    destination: place.destination.to_owned(),
-                    habit: place.habit,
+                    destination: spec.destination.to_owned(),
+                    behavior: spec.behavior,
                     state: Mutex::default(),
                 };
-                (path(tenant, place.destination), known)
+                (endpoint_path(tenant, spec.destination), known)
             })
         });
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ReceiverState {
             recorder,
-            names,
-            places: places.collect(),
-            came: AtomicU64::new(0),
-            taken: AtomicU64::new(0),
+            node_lookup,
+            endpoints: endpoints.collect(),
+            request_count: AtomicU64::new(0),
+            accepted_count: AtomicU64::new(0),
         });
-        let app = Router::new().fallback(receive).with_state(Arc::clone(&shared));
+        let app = Router::new()
+            .fallback(handle_request)
+            .with_state(Arc::clone(&shared));
         let app = app.layer(DefaultBodyLimit::max(BODY_BYTES_MAX));
-        let service = app.into_make_service_with_connect_info::<Caller>();
+        let service = app.into_make_service_with_connect_info::<CallerInfo>();
         let server = tokio::spawn(async move {
             // The server runs until the run ends.
-            axum::serve(Prompt(listener), service).await.ok();
+            axum::serve(NoDelayListener(listener), service).await.ok();
         });
         Ok(Self {
             port,
@@ -157,7 +159,7 @@ impl Receiver {
 
     /// Returns the URL of a destination.
     pub fn url(&self, tenant: &str, destination: &str) -> String {
-        format!("http://{}{}", self.address(), path(tenant, destination))
+        format!("http://{}{}", self.address(), endpoint_path(tenant, destination))
     }
 
     fn address(&self) -> SocketAddr {
@@ -165,56 +167,60 @@ impl Receiver {
     }
 
     /// Returns the number of requests received so far, whether or not they were accepted.
-    pub fn came(&self) -> u64 {
-        self.shared.came.load(Ordering::Relaxed)
+    pub fn request_count(&self) -> u64 {
+        self.shared.request_count.load(Ordering::Relaxed)
     }
 
     /// Returns the number of events accepted so far.
-    pub fn taken(&self) -> u64 {
-        self.shared.taken.load(Ordering::Relaxed)
+    pub fn accepted_count(&self) -> u64 {
+        self.shared.accepted_count.load(Ordering::Relaxed)
     }
 
     /// Adds a valid secret for a destination and returns its index.
     pub fn add_secret(&self, tenant: &str, destination: &str, secret: &str) -> Option<usize> {
-        let mut state = self.shared.places.get(&path(tenant, destination))?.state();
+        let mut state = self
+            .shared
+            .endpoints
+            .get(&endpoint_path(tenant, destination))?
+            .state();
         state.secrets.push(secret.to_owned());
         Some(state.secrets.len() - 1)
     }
 
     /// Sets the fault that affects the receivers of `destination`, for all tenants. `None` selects all destinations.
-    pub fn set_mood(&self, destination: Option<&str>, mood: Mood) {
-        for place in self.shared.places.values() {
-            if destination.is_none_or(|destination| destination == place.destination) {
-                place.state().mood = mood;
+    pub fn set_failure_mode(&self, destination: Option<&str>, failure_mode: FailureMode) {
+        for endpoint in self.shared.endpoints.values() {
+            if destination.is_none_or(|destination| destination == endpoint.destination) {
+                endpoint.state().failure_mode = failure_mode;
             }
         }
     }
 }
 
-fn path(tenant: &str, destination: &str) -> String {
+fn endpoint_path(tenant: &str, destination: &str) -> String {
     format!("/{tenant}/{destination}")
 }
 
 /// A guard that writes a request's events to the history when the guard is dropped. This ensures that the events are
 /// recorded even if the sender disconnects and the handler is cancelled.
-struct Open {
-    recorder: Recorder,
-    arrivals: Vec<Arrival>,
+struct ArrivalGuard {
+    recorder: HistoryRecorder,
+    arrivals: Vec<EventArrival>,
 }
 
-impl Drop for Open {
+impl Drop for ArrivalGuard {
     fn drop(&mut self) {
         let ended = self.recorder.now();
         for mut arrival in self.arrivals.drain(..) {
             arrival.ended = ended;
-            self.recorder.write(&Record::Arrival(arrival));
+            self.recorder.write(&HistoryRecord::Arrival(arrival));
         }
     }
 }
 
-async fn receive(
-    State(shared): State<Arc<Shared>>,
-    ConnectInfo(caller): ConnectInfo<Caller>,
+async fn handle_request(
+    State(shared): State<Arc<ReceiverState>>,
+    ConnectInfo(caller): ConnectInfo<CallerInfo>,
     method: Method,
     uri: Uri,
     headers: HeaderMap,
@@ -225,52 +231,57 @@ async fn receive(
         return table::DESCRIPTION.into_response();
     }
     let at = shared.recorder.now();
-    shared.came.fetch_add(1, Ordering::Relaxed);
-    let Some(place) = shared.places.get(uri.path()) else {
+    shared.request_count.fetch_add(1, Ordering::Relaxed);
+    let Some(endpoint) = shared.endpoints.get(uri.path()) else {
         return StatusCode::NOT_FOUND.into_response();
     };
-    let mood = place.state().mood;
-    let Understood {
+    let failure_mode = endpoint.state().failure_mode;
+    let ParsedRequest {
         events,
         signed_by,
-        answer,
-    } = place.understand(&headers, &body);
-    let together = u32::try_from(events.len()).unwrap_or(u32::MAX);
-    let arrivals = events.into_iter().map(|(event, body)| Arrival {
+        response,
+    } = endpoint.parse_request(&headers, &body);
+    let batch_size = u32::try_from(events.len()).unwrap_or(u32::MAX);
+    let arrivals = events.into_iter().map(|(event, body)| EventArrival {
         at,
         ended: at,
-        tenant: place.tenant.clone(),
-        destination: place.destination.clone(),
+        tenant: endpoint.tenant.clone(),
+        destination: endpoint.destination.clone(),
         event,
         body,
-        together,
+        together: batch_size,
         signed_by: signed_by.clone(),
         sender: None,
         status: None,
     });
-    let mut open = Open {
+    let mut open = ArrivalGuard {
         recorder: shared.recorder.clone(),
         arrivals: arrivals.collect(),
     };
-    let sender = caller.process().await.and_then(|pid| (shared.names)(pid));
+    let sender = caller
+        .process_id()
+        .await
+        .and_then(|pid| (shared.node_lookup)(pid));
     for arrival in &mut open.arrivals {
         arrival.sender = sender;
     }
-    let answer = match mood {
-        Mood::Usual => answer,
-        Mood::Fails => StatusCode::SERVICE_UNAVAILABLE.into_response(),
-        Mood::Hangs => {
+    let response = match failure_mode {
+        FailureMode::Healthy => response,
+        FailureMode::Fails => StatusCode::SERVICE_UNAVAILABLE.into_response(),
+        FailureMode::Hangs => {
             tokio::time::sleep(HANG).await;
             StatusCode::SERVICE_UNAVAILABLE.into_response()
         }
         // Unwinding out of the handler makes the server close the connection without a response.
-        Mood::BreaksOff => std::panic::resume_unwind(Box::new("broken off")),
+        FailureMode::Disconnects => std::panic::resume_unwind(Box::new("broken off")),
     };
     for arrival in &mut open.arrivals {
-        arrival.status = Some(answer.status().as_u16());
+        arrival.status = Some(response.status().as_u16());
     }
-    if answer.status().is_success() {
-        shared.taken.fetch_add(u64::from(together), Ordering::Relaxed);
+    if response.status().is_success() {
+        shared
+            .accepted_count
+            .fetch_add(u64::from(batch_size), Ordering::Relaxed);
     }
-    answer
+    response
 }

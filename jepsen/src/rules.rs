@@ -1,45 +1,45 @@
 //! The rules that every history must satisfy. Each rule has its own file, with tests which check that the rule detects
 //! deliberately broken histories.
 
-use crate::judge::{Evidence, Finding};
+use crate::checker::{IndexedHistory, RuleResult};
 
+mod batch_isolation;
+mod convergence;
 mod due;
-mod foreign;
+mod duplicates;
+mod idempotency;
 mod lost;
-mod once;
 mod paused;
 mod reads;
 mod records;
-mod repeats;
-mod rest;
 mod restored;
-mod together;
+mod unexpected_events;
 
 #[cfg(test)]
-pub(crate) mod sound_history;
+pub(crate) mod fixtures;
 
 /// One of Pushrail's guarantees, together with a check that finds violations of it in a history.
 pub trait Rule {
     /// Returns a one-line statement of the promise.
-    fn promise(&self) -> &'static str;
+    fn guarantee(&self) -> &'static str;
 
     /// Searches the history for violations.
-    fn check(&self, evidence: &Evidence<'_>) -> Finding;
+    fn check(&self, indexed: &IndexedHistory<'_>) -> RuleResult;
 }
 
 /// Returns all rules.
-pub fn all() -> Vec<Box<dyn Rule>> {
+pub fn all_rules() -> Vec<Box<dyn Rule>> {
     vec![
-        Box::new(lost::NothingLost),
-        Box::new(foreign::NothingForeign),
-        Box::new(records::Records),
-        Box::new(together::Together),
-        Box::new(once::Once),
-        Box::new(due::NotBeforeDue),
-        Box::new(paused::Paused),
-        Box::new(reads::Reads),
-        Box::new(repeats::Repeats),
-        Box::new(restored::Restores),
-        Box::new(rest::Rest),
+        Box::new(lost::NoLossRule),
+        Box::new(unexpected_events::OnlyPublishedEventsRule),
+        Box::new(records::AttemptRecordsRule),
+        Box::new(batch_isolation::BatchIsolationRule),
+        Box::new(idempotency::IdempotencyRule),
+        Box::new(due::RetryDelayRule),
+        Box::new(paused::PauseRule),
+        Box::new(reads::ReadConsistencyRule),
+        Box::new(duplicates::DuplicatesRule),
+        Box::new(restored::RestoreRule),
+        Box::new(convergence::ConvergenceRule),
     ]
 }

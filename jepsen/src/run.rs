@@ -12,36 +12,36 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::chance::Chance;
 use crate::cluster::Cluster;
-use crate::faults::{Broken, Fault};
-use crate::gather;
-use crate::history::{Leader, Record, Rest, Run};
-use crate::node::Surroundings;
-use crate::plan::places;
-use crate::proxy::Network;
-use crate::receiver::{Mood, Receiver};
-use crate::recorder::Recorder;
+use crate::context::{RunContext, print_progress};
+use crate::faults::{Fault, FaultError};
+use crate::final_state;
+use crate::history::{HistoryRecord, LeaderChange, RunParameters, SettleRecord};
+use crate::node::NodeEnvironment;
+use crate::plan::destination_specs;
+use crate::proxy::SimulatedNetwork;
+use crate::receiver::{FailureMode, Receiver};
+use crate::recorder::HistoryRecorder;
+use crate::rng::SeededRng;
 use crate::tenants;
 use crate::workloads::Workload;
-use crate::world::{World, say};
 
 /// How often the nodes are polled.
-const LOOK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The interval between progress lines.
-const PROGRESS: Duration = Duration::from_secs(10);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// The range of the pause between faults, which lets the cluster run undisturbed for a while.
-const CALM: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(2_000)];
+const PAUSE_BETWEEN_FAULTS: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(2_000)];
 /// How long to wait for client calls that are still in flight after the last fault. This is longer than any client
 /// keeps retrying. Every call must finish and be recorded, because otherwise the checks would conclude that its events
 /// were never published.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(300);
+const IN_FLIGHT_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long to wait for the clients' calls in flight if a node has exited unexpectedly. The wait is short because that
 /// exit has already failed the run.
-const FAILED_WITHIN: Duration = Duration::from_secs(20);
+const IN_FLIGHT_TIMEOUT_AFTER_FAILURE: Duration = Duration::from_secs(20);
 
 /// The options of a run.
-pub struct Options {
+pub struct RunOptions {
     /// The number of nodes.
     pub nodes: u64,
     /// The binaries, which are assigned to the nodes in turn. There is either one binary, or two of different versions.
@@ -63,10 +63,10 @@ pub struct Options {
 }
 
 /// Performs a run. Returns an error if it produced no history that can be checked.
-pub async fn run(options: &Options) -> Result<(), String> {
-    let recorder = Recorder::create(&options.out)
+pub async fn run(options: &RunOptions) -> Result<(), String> {
+    let recorder = HistoryRecorder::create(&options.out)
         .map_err(|error| format!("write to {}: {error}", options.out.display()))?;
-    recorder.write(&Record::Run(Run {
+    recorder.write(&HistoryRecord::Run(RunParameters {
         seed: options.seed,
         nodes: options.nodes,
         rate: options.rate,
@@ -74,71 +74,71 @@ pub async fn run(options: &Options) -> Result<(), String> {
         workloads: options
             .workloads
             .iter()
-            .map(|one| one.name().to_owned())
+            .map(|item| item.name().to_owned())
             .collect(),
-        faults: options.faults.iter().map(|one| one.name().to_owned()).collect(),
-        began_unix: recorder.began_unix(),
+        faults: options.faults.iter().map(|item| item.name().to_owned()).collect(),
+        began_unix: recorder.started_at_unix(),
         binaries: options.binaries.clone(),
     }));
-    let world = Arc::new(begin(options, &recorder).await?);
+    let context = Arc::new(set_up(options, &recorder).await?);
     let background = [
-        AbortOnDropHandle::new(tokio::spawn(watch(Arc::clone(&world)))),
-        AbortOnDropHandle::new(tokio::spawn(progress(Arc::clone(&world)))),
+        AbortOnDropHandle::new(tokio::spawn(monitor_cluster(Arc::clone(&context)))),
+        AbortOnDropHandle::new(tokio::spawn(report_progress(Arc::clone(&context)))),
     ];
     let stop = CancellationToken::new();
     let mut workloads = JoinSet::new();
     for workload in &options.workloads {
-        let (workload, world) = (Arc::clone(workload), Arc::clone(&world));
-        let (chance, stop) = (Chance::new(options.seed, workload.name()), stop.clone());
-        workloads.spawn(async move { workload.run(world, chance, stop).await });
+        let (workload, context) = (Arc::clone(workload), Arc::clone(&context));
+        let (rng, stop) = (SeededRng::new(options.seed, workload.name()), stop.clone());
+        workloads.spawn(async move { workload.run(context, rng, stop).await });
     }
-    let began = recorder.now();
-    let struck = strike(&world, options).await;
-    world.receiver.set_mood(None, Mood::Usual);
+    let started_at = recorder.now();
+    let fault_result = inject_faults(&context, options).await;
+    context.receiver.set_failure_mode(None, FailureMode::Healthy);
     stop.cancel();
     if recorder.has_failed() {
-        return written(&recorder, Rest::default());
+        return finish_history(&recorder, SettleRecord::default());
     }
-    let broke_off = match struck {
-        Ok(()) if world.has_failed() => Some("a node exited unexpectedly".to_owned()),
+    let abort_reason = match fault_result {
+        Ok(()) if context.has_failed() => Some("a node exited unexpectedly".to_owned()),
         Ok(()) => None,
-        Err(Broken::Late(why)) => Some(why),
-        Err(Broken::Machine(why)) => return Err(why),
+        Err(FaultError::TimedOut(reason)) => Some(reason),
+        Err(FaultError::Machine(reason)) => return Err(reason),
     };
-    if let Some(why) = &broke_off {
-        say(&recorder, why);
+    if let Some(reason) = &abort_reason {
+        print_progress(&recorder, reason);
     }
-    world.begins("faults and publishing have stopped: waiting for the calls in flight to finish");
+    context.begin_phase("faults and publishing have stopped: waiting for the calls in flight to finish");
     let ended = recorder.now();
-    let mut rest = Rest {
-        ran: Some(ended - began),
+    let mut rest = SettleRecord {
+        ran: Some(ended - started_at),
         ended: Some(ended),
-        broke_off,
-        ..Rest::default()
+        broke_off: abort_reason,
+        ..SettleRecord::default()
     };
-    let answered = if world.has_failed() {
-        FAILED_WITHIN
+    let grace_period = if context.has_failed() {
+        IN_FLIGHT_TIMEOUT_AFTER_FAILURE
     } else {
-        ANSWERED_WITHIN
+        IN_FLIGHT_TIMEOUT
     };
-    if timeout(answered, workloads.join_all()).await.is_err() && !world.has_failed() {
+    if timeout(grace_period, workloads.join_all()).await.is_err() && !context.has_failed() {
         return Err(format!(
-            "some calls still had no response {answered:?} after the last fault"
+            "some calls still had no response {grace_period:?} after the last fault"
         ));
     }
-    gather::gather(&world, options.time, &mut rest).await;
+    final_state::collect_final_state(&context, options.time, &mut rest).await;
     drop(background);
-    written(&recorder, rest)
+    finish_history(&recorder, rest)
 }
 
-fn written(recorder: &Recorder, rest: Rest) -> Result<(), String> {
-    let written = recorder.finish(&Record::Rest(rest));
+fn finish_history(recorder: &HistoryRecorder, rest: SettleRecord) -> Result<(), String> {
+    let written = recorder.finish(&HistoryRecord::Rest(rest));
     written.map_err(|error| format!("write the history: {error}"))
 }
 
 /// Starts the cluster and the receivers, and creates the tenants.
-async fn begin(options: &Options, recorder: &Recorder) -> Result<World, String> {
-    say(
+async fn set_up(options: &RunOptions, recorder: &HistoryRecorder) -> Result<RunContext, String> {
+    print_progress(
         recorder,
         &format!(
             "starting {} nodes with seed {}; the history is written to {}",
@@ -149,33 +149,33 @@ async fn begin(options: &Options, recorder: &Recorder) -> Result<World, String> 
     );
     let nodes = options.out.join("nodes");
     fs::create_dir(&nodes).map_err(|error| format!("create {}: {error}", nodes.display()))?;
-    let network = Arc::new(Network::before(&[]).await);
-    let around = Surroundings {
+    let network = Arc::new(SimulatedNetwork::with_proxies(&[]).await);
+    let env = NodeEnvironment {
         directory: nodes,
-        settings: settings(options.programs.len() > 1),
+        settings: node_settings(options.programs.len() > 1),
         network: Arc::clone(&network),
         recorder: recorder.clone(),
     };
-    let cluster = Cluster::start(options.nodes, options.programs.clone(), around).await?;
-    let names = Arc::new(move |pid| network.node_of(pid));
+    let cluster = Cluster::start(options.nodes, options.programs.clone(), env).await?;
+    let names = Arc::new(move |pid| network.node_for_pid(pid));
     let receiver = Receiver::start(recorder.clone(), names).await;
     let receiver = receiver.map_err(|error: io::Error| format!("start the receivers: {error}"))?;
-    let world = World::new(
+    let context = RunContext::new(
         cluster,
         receiver,
         recorder.clone(),
-        places(options.programs.len() > 1),
+        destination_specs(options.programs.len() > 1),
         options.rate,
     );
-    let client = world.cluster.everyone()?;
-    let made = tenants::make(&world, &client).await;
-    made.map_err(|error| format!("failed to create tenants and destinations: {error}"))?;
-    Ok(world)
+    let client = context.cluster.cluster_client()?;
+    let created = tenants::create_all(&context, &client).await;
+    created.map_err(|error| format!("failed to create tenants and destinations: {error}"))?;
+    Ok(context)
 }
 
 /// Returns the nodes' configuration. If all nodes run the same version, the Raft log is limited to few entries, so that
 /// it is purged constantly and a node that was offline needs a snapshot to catch up.
-fn settings(two_versions: bool) -> Vec<(String, String)> {
+fn node_settings(two_versions: bool) -> Vec<(String, String)> {
     let mut settings = vec![
         ("PUSHRAIL_DELIVERY__ALLOWED_NETWORKS", "127.0.0.0/8"),
         ("PUSHRAIL_DELIVERY__CONNECT_TIMEOUT", "1s"),
@@ -192,55 +192,55 @@ fn settings(two_versions: bool) -> Vec<(String, String)> {
 
 /// Injects faults, one or two at a time, until the time is up or a node fails. Every fault runs once before any fault
 /// is repeated.
-async fn strike(world: &World, options: &Options) -> Result<(), Broken> {
-    let mut chance = Chance::new(options.seed, "faults");
+async fn inject_faults(context: &RunContext, options: &RunOptions) -> Result<(), FaultError> {
+    let mut rng = SeededRng::new(options.seed, "faults");
     let end = Instant::now() + options.time;
-    let mut turns: Vec<Arc<dyn Fault>> = Vec::new();
-    while !world.has_failed() && !world.recorder.has_failed() {
-        let calm = chance.between(CALM[0], CALM[1]);
-        if options.faults.is_empty() || Instant::now() + calm >= end {
+    let mut queue: Vec<Arc<dyn Fault>> = Vec::new();
+    while !context.has_failed() && !context.recorder.has_failed() {
+        let pause = rng.duration_between(PAUSE_BETWEEN_FAULTS[0], PAUSE_BETWEEN_FAULTS[1]);
+        if options.faults.is_empty() || Instant::now() + pause >= end {
             tokio::time::sleep_until(end).await;
             return Ok(());
         }
-        sleep(calm).await;
-        if turns.is_empty() {
-            turns = chance.shuffled(options.faults.clone());
+        sleep(pause).await;
+        if queue.is_empty() {
+            queue = rng.shuffle(options.faults.clone());
         }
-        let Some(first) = turns.pop() else { continue };
-        let second = if first.is_alone() || !chance.one_in(3) {
+        let Some(first) = queue.pop() else { continue };
+        let second = if first.is_exclusive() || !rng.one_in(3) {
             None
         } else {
-            turns.pop_if(|next| !next.is_alone())
+            queue.pop_if(|next| !next.is_exclusive())
         };
-        let (mut own, mut other) = (chance.split(), chance.split());
-        let (one, two) = tokio::join!(first.strike(world, &mut own), async {
+        let (mut own, mut other) = (rng.fork(), rng.fork());
+        let (first_result, second_result) = tokio::join!(first.inject(context, &mut own), async {
             match &second {
-                Some(second) => second.strike(world, &mut other).await,
+                Some(second) => second.inject(context, &mut other).await,
                 None => Ok(()),
             }
         });
-        one.and(two)?;
+        first_result.and(second_result)?;
     }
     Ok(())
 }
 
 /// Records leader changes and unexpected node exits.
-async fn watch(world: Arc<World>) {
+async fn monitor_cluster(context: Arc<RunContext>) {
     let mut last = (0, 0);
     loop {
-        sleep(LOOK).await;
-        for node in world.cluster.give_up_failed() {
-            say(&world.recorder, &format!("node {node} exited unexpectedly"));
-            world.fail();
+        sleep(POLL_INTERVAL).await;
+        for node in context.cluster.untrack_failed_nodes() {
+            print_progress(&context.recorder, &format!("node {node} exited unexpectedly"));
+            context.mark_failed();
         }
-        let Some(status) = world.cluster.status().await else {
+        let Some(status) = context.cluster.status().await else {
             continue;
         };
         let seen = (status.leader_node, status.term);
         if seen != last {
             last = seen;
-            world.recorder.write(&Record::Leader(Leader {
-                at: world.recorder.now(),
+            context.recorder.write(&HistoryRecord::Leader(LeaderChange {
+                at: context.recorder.now(),
                 node: status.leader_node,
                 term: status.term,
             }));
@@ -248,15 +248,15 @@ async fn watch(world: Arc<World>) {
     }
 }
 
-async fn progress(world: Arc<World>) {
+async fn report_progress(context: Arc<RunContext>) {
     loop {
-        sleep(PROGRESS).await;
-        say(&world.recorder, &world.progress());
+        sleep(PROGRESS_INTERVAL).await;
+        print_progress(&context.recorder, &context.progress_line());
     }
 }
 
 /// Removes the nodes' data directories and keeps their logs.
-pub fn tidy(out: &Path) -> io::Result<()> {
+pub fn remove_data_dirs(out: &Path) -> io::Result<()> {
     for entry in fs::read_dir(out.join("nodes"))? {
         let data = entry?.path().join("data");
         if data.exists() {

@@ -8,7 +8,7 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::chance::Chance;
+use crate::rng::SeededRng;
 
 const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/shim.so"));
 
@@ -22,7 +22,7 @@ const ROW_BYTES: usize = 16;
 
 /// The fault injection controls for one node's processes.
 #[derive(Debug)]
-pub struct Shim {
+pub struct FaultShim {
     library: PathBuf,
     controls: PathBuf,
     synced: PathBuf,
@@ -31,14 +31,14 @@ pub struct Shim {
 
 /// The data lost in a simulated power failure.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct PowerCut {
+pub struct PowerCutLoss {
     /// The number of truncated files.
     pub files: usize,
     /// The number of lost bytes.
     pub bytes: u64,
 }
 
-impl Shim {
+impl FaultShim {
     /// Writes the library and its control files to this directory.
     pub fn new(directory: &Path) -> io::Result<Self> {
         let (library, controls) = (directory.join("shim.so"), directory.join("controls"));
@@ -73,8 +73,8 @@ impl Shim {
     /// Sets the node's wall clock ahead or behind. Passing zero for both values restores the correct time.
     pub fn set_clock(&self, ahead: Duration, behind: Duration) -> io::Result<()> {
         let nanos = |length: Duration| i64::try_from(length.as_nanos()).unwrap_or(i64::MAX);
-        let wrong = nanos(ahead) - nanos(behind);
-        self.open.write_all_at(&wrong.to_le_bytes(), CLOCK)
+        let skew = nanos(ahead) - nanos(behind);
+        self.open.write_all_at(&skew.to_le_bytes(), CLOCK)
     }
 
     /// Sets whether every fsync fails.
@@ -90,7 +90,7 @@ impl Shim {
 
     /// Discards the unsynced data from a killed node's files. To simulate a torn write, a random amount at the start of
     /// each file's unsynced data may be kept.
-    pub fn cut_power(&self, data: &Path, chance: &mut Chance) -> io::Result<PowerCut> {
+    pub fn cut_power(&self, data: &Path, rng: &mut SeededRng) -> io::Result<PowerCutLoss> {
         let rows = fs::read(&self.synced)?;
         let number = |bytes: &[u8]| {
             bytes
@@ -102,8 +102,8 @@ impl Shim {
             .iter()
             .map(|row| (number(row), number(row.get(8..).unwrap_or_default())))
             .collect();
-        let mut cut = PowerCut::default();
-        for path in files(data)? {
+        let mut cut = PowerCutLoss::default();
+        for path in list_files(data)? {
             let file = fs::metadata(&path)?;
             // Skip a file that has no unsynced data. Also skip a file whose length the preloaded library never
             // recorded, because the node did not write that file.
@@ -111,8 +111,8 @@ impl Shim {
                 continue;
             };
             let lost = file.len() - kept;
-            let torn = if chance.one_in(2) {
-                chance.below(usize::try_from(lost).unwrap_or(usize::MAX))
+            let torn = if rng.one_in(2) {
+                rng.index_below(usize::try_from(lost).unwrap_or(usize::MAX))
             } else {
                 0
             };
@@ -126,7 +126,7 @@ impl Shim {
 }
 
 /// Returns all files under a directory, recursively.
-pub fn files(directory: &Path) -> io::Result<Vec<PathBuf>> {
+pub fn list_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let (mut left, mut found) = (vec![directory.to_owned()], Vec::new());
     while let Some(next) = left.pop() {
         for entry in fs::read_dir(next)? {
@@ -150,9 +150,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_power_cut_takes_what_was_not_synced() {
+    fn power_cut_discards_unsynced_data() {
         let directory = tempfile::tempdir().unwrap();
-        let shim = Shim::new(directory.path()).unwrap();
+        let shim = FaultShim::new(directory.path()).unwrap();
         let data = directory.path().join("data");
         fs::create_dir(&data).unwrap();
         let script = "printf synced >a; sync -d a; printf ,lost >>a; printf lost >b";
@@ -163,7 +163,7 @@ mod tests {
             .envs(shim.environment());
         assert!(shell.status().unwrap().success());
 
-        shim.cut_power(&data, &mut Chance::new(1, "")).unwrap();
+        shim.cut_power(&data, &mut SeededRng::new(1, "")).unwrap();
 
         let (a, b) = (
             fs::read(data.join("a")).unwrap(),
@@ -174,9 +174,9 @@ mod tests {
     }
 
     #[test]
-    fn the_clock_and_the_disk_are_as_they_are_told() {
+    fn shim_applies_clock_and_disk_faults() {
         let directory = tempfile::tempdir().unwrap();
-        let shim = Shim::new(directory.path()).unwrap();
+        let shim = FaultShim::new(directory.path()).unwrap();
         let run = |script: &str| {
             let mut shell = Command::new("sh");
             shell.args(["-c", script]).current_dir(directory.path());

@@ -6,16 +6,16 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
 
-use crate::chance::Chance;
-use crate::world::World;
+use crate::context::RunContext;
+use crate::rng::SeededRng;
 
 mod backups;
-mod letters;
+mod dead_letters;
 mod publish;
 mod reads;
 mod settings;
 
-pub(crate) use settings::secret;
+pub(crate) use settings::extract_secret;
 
 /// A workload: a pattern of API calls that clients make throughout a run.
 #[async_trait]
@@ -24,19 +24,19 @@ pub trait Workload: Send + Sync {
     fn name(&self) -> &'static str;
 
     /// Returns a one-line description.
-    fn about(&self) -> &'static str;
+    fn description(&self) -> &'static str;
 
     /// Runs until `stop` is cancelled. Before returning, it finishes pending calls and resumes any paused destinations.
-    async fn run(&self, world: Arc<World>, chance: Chance, stop: CancellationToken);
+    async fn run(&self, context: Arc<RunContext>, rng: SeededRng, stop: CancellationToken);
 }
 
 /// Returns all workloads.
-pub fn all() -> Vec<Arc<dyn Workload>> {
+pub fn all_workloads() -> Vec<Arc<dyn Workload>> {
     vec![
-        Arc::new(publish::Publish),
-        Arc::new(settings::Settings),
-        Arc::new(letters::Letters),
-        Arc::new(reads::Reads),
-        Arc::new(backups::Backups),
+        Arc::new(publish::PublishWorkload),
+        Arc::new(settings::SettingsWorkload),
+        Arc::new(dead_letters::DeadLetterWorkload),
+        Arc::new(reads::ReadWorkload),
+        Arc::new(backups::BackupWorkload),
     ]
 }

@@ -12,7 +12,7 @@ use std::env::var;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use serde_json::Value;
 
 /// The `pushrail bench` arguments of each workload, and the results to compare for that workload.
@@ -44,7 +44,7 @@ fn main() {
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }
-    let programs = [PathBuf::from(var("OLD").expect("OLD is set")), pushrail()];
+    let programs = [PathBuf::from(var("OLD").expect("OLD is set")), pushrail_binary()];
     let rounds: usize = var("ROUNDS").map_or(3, |rounds| rounds.parse().unwrap());
     let only = var("ONLY").unwrap_or_default();
     for (arguments, results) in WORKLOADS
@@ -70,7 +70,7 @@ fn measure(program: &Path, arguments: &str) -> Value {
         var("TIME").unwrap_or("10s".to_owned()),
         var("EXTRA").unwrap_or_default(),
     );
-    let output = Command::new(pushrail())
+    let output = Command::new(pushrail_binary())
         .args(
             format!("bench {arguments} {extra} --nodes 3 --json --time {time} --program").split_whitespace(),
         )

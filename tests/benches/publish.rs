@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
 use harness::load::{Load, Plan};
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use harness::receiver::Receiver;
 use pushrail_api::v1;
 
@@ -78,7 +78,7 @@ async fn main() {
 async fn upgraded(mut cluster: Cluster) -> Cluster {
     cluster.kill_all();
     for id in cluster.ids() {
-        cluster.node(id).run_with(&pushrail());
+        cluster.node(id).run_with(&pushrail_binary());
         cluster.restart(id);
     }
     cluster.ready().await;

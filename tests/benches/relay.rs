@@ -14,7 +14,7 @@ use std::time::Instant;
 use harness::api_client::Webhook;
 use harness::cluster::Cluster;
 use harness::postgres::Postgres;
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use harness::receiver::Receiver;
 use harness::relay::{Relay, create_outbox};
 
@@ -44,7 +44,7 @@ async fn main() {
 async fn publish_batches() -> f64 {
     let mut cluster = Cluster::three().await;
     let nodes = [1, 2, 3].map(|id| cluster.node(id).client_address().to_string());
-    let mut command = Command::new(pushrail());
+    let mut command = Command::new(pushrail_binary());
     command.args([
         "bench",
         "publish-batches",

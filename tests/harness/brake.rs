@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::eventually::eventually;
-use crate::process::{Outlives, Process, Signal};
+use crate::process::{OnHarnessExit, Process, Signal};
 
 /// The thread that applies committed entries.
 pub const APPLY: &str = "apply";
@@ -36,7 +36,7 @@ impl Brake {
         let tracer = Process::spawn(
             Path::new("strace"),
             &args,
-            Outlives::Nothing,
+            OnHarnessExit::Kill,
             Path::new("/dev/null"),
         );
         let tracer = tracer.expect("start strace");

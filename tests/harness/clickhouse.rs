@@ -8,16 +8,16 @@ use tempfile::TempDir;
 
 use crate::eventually::eventually;
 use crate::http;
-use crate::ports::Port;
-use crate::process::{Outlives, Process};
+use crate::ports::ReservedPort;
+use crate::process::{OnHarnessExit, Process};
 
 /// The credential of the server's user.
 pub const CREDENTIAL: &str = r#"{"user":"pushrail","password":"correct horse"}"#;
 
 /// A server with an empty directory.
 pub struct ClickHouse {
-    http: Port,
-    _tcp: Port,
+    http: ReservedPort,
+    _tcp: ReservedPort,
     process: Option<Process>,
     // Order: this field is last, so that the server exits before its files are removed.
     directory: TempDir,
@@ -29,7 +29,7 @@ impl ClickHouse {
     /// # Panics
     /// If the server is not installed. `tests/run` installs it.
     pub async fn start() -> Self {
-        let (http, tcp) = (Port::reserve(), Port::reserve());
+        let (http, tcp) = (ReservedPort::reserve(), ReservedPort::reserve());
         let directory = tempfile::tempdir().expect("a temporary directory");
         let at = directory.path().display();
         let config = format!(
@@ -74,7 +74,7 @@ impl ClickHouse {
         let config = self.directory.path().join("config.xml");
         let args = [format!("--config-file={}", config.display())];
         let log = self.directory.path().join("log");
-        let process = Process::spawn(Path::new("clickhouse-server"), &args, Outlives::Nothing, &log);
+        let process = Process::spawn(Path::new("clickhouse-server"), &args, OnHarnessExit::Kill, &log);
         self.process = Some(process.expect("start clickhouse-server; `tests/run` installs it"));
         eventually("ClickHouse answers", Duration::from_secs(30), || async {
             self.try_ask("SELECT 1").await.map(drop)

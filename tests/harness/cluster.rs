@@ -15,7 +15,7 @@ use crate::eventually::eventually;
 use crate::http;
 use crate::node::Node;
 use crate::process::Signal;
-use crate::proxy::Network;
+use crate::proxy::SimulatedNetwork;
 use crate::tls::Secured;
 
 mod shape;
@@ -28,7 +28,7 @@ pub const LEADER_WITHIN: Duration = Duration::from_secs(15);
 /// A cluster.
 pub struct Cluster {
     nodes: Vec<Node>,
-    network: Option<Network>,
+    network: Option<SimulatedNetwork>,
     settings: Vec<String>,
     // Order: this field is last, so that the nodes exit before their files are removed.
     directory: TempDir,
@@ -86,7 +86,7 @@ impl Cluster {
                 .iter()
                 .map(|node| (node.id(), node.peer_address()))
                 .collect();
-            let links = Network::before(&behind).await;
+            let links = SimulatedNetwork::with_proxies(&behind).await;
             network = Some(links);
         }
         Self {
@@ -267,7 +267,7 @@ impl Cluster {
     }
 
     /// The proxied network between the nodes. The cluster must have been created with `Shape::cuttable`.
-    pub fn network(&self) -> &Network {
+    pub fn network(&self) -> &SimulatedNetwork {
         self.network
             .as_ref()
             .expect("a cluster with links that can be cut")
@@ -289,7 +289,7 @@ impl Cluster {
     pub fn restart(&mut self, id: u64) {
         let pid = self.node(id).start();
         if let Some(network) = &self.network {
-            network.is(id, pid);
+            network.register_process(id, pid);
         }
     }
 

@@ -10,7 +10,7 @@ use pushrail_api::v1;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::api_client::{ApiClient, event};
-use crate::eventually::{Pauses, poll};
+use crate::eventually::{PollBackoff, poll};
 
 /// The parameters of a load.
 #[derive(Clone, Debug)]
@@ -201,13 +201,13 @@ async fn publish_all(shared: Arc<Shared>, caller: usize) {
         let mut open: Vec<(usize, v1::NewEvent)> = (first..last)
             .map(|number| (number, shared.event(number)))
             .collect();
-        let mut pauses = Pauses::default();
+        let mut pauses = PollBackoff::default();
         while !open.is_empty() {
             let api = &shared.apis[turn % shared.apis.len()];
             turn += 1;
             if !publish_once(&shared, api, &mut open).await {
                 // Pause before trying the next node, so that a cluster without a leader is not flooded.
-                pauses.pass().await;
+                pauses.sleep().await;
             }
         }
     }

@@ -8,22 +8,22 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use crate::api_client::ApiClient;
-use crate::ports::Port;
-use crate::process::{Outlives, Process, Signal, pushrail, tail};
+use crate::ports::ReservedPort;
+use crate::process::{OnHarnessExit, Process, Signal, log_tail, pushrail_binary};
 use crate::wall::WallClock;
 
 /// A node, which does not run until it is started.
 #[derive(Debug)]
 pub struct Node {
     id: u64,
-    client: Port,
-    peer: Port,
-    http: Port,
+    client: ReservedPort,
+    peer: ReservedPort,
+    http: ReservedPort,
     directory: PathBuf,
     settings: Vec<String>,
     wall: Option<WallClock>,
     stderr: Option<PathBuf>,
-    outlives: Outlives,
+    outlives: OnHarnessExit,
     program: PathBuf,
     // The CA certificate that the node's API client trusts. If it is set, the client uses TLS.
     authority: Option<PathBuf>,
@@ -33,12 +33,21 @@ pub struct Node {
 impl Node {
     /// Creates a node that keeps its files in `directory`. Each item of `settings` is a configuration `key=value`.
     pub fn new(id: u64, directory: &Path, settings: &[String]) -> Self {
-        let ports = [Port::reserve(), Port::reserve(), Port::reserve()];
+        let ports = [
+            ReservedPort::reserve(),
+            ReservedPort::reserve(),
+            ReservedPort::reserve(),
+        ];
         Self::at(id, ports, directory, settings)
     }
 
     /// Like [`Node::new`], but uses the given ports for clients, peers and HTTP.
-    pub fn at(id: u64, [client, peer, http]: [Port; 3], directory: &Path, settings: &[String]) -> Self {
+    pub fn at(
+        id: u64,
+        [client, peer, http]: [ReservedPort; 3],
+        directory: &Path,
+        settings: &[String],
+    ) -> Self {
         Self {
             id,
             client,
@@ -48,15 +57,15 @@ impl Node {
             settings: settings.to_vec(),
             wall: None,
             stderr: None,
-            outlives: Outlives::Nothing,
-            program: pushrail(),
+            outlives: OnHarnessExit::Kill,
+            program: pushrail_binary(),
             authority: None,
             process: None,
         }
     }
 
     /// Sets whether the node's process keeps running after the harness exits.
-    pub fn outlives(&mut self, outlives: Outlives) {
+    pub fn outlives(&mut self, outlives: OnHarnessExit) {
         self.outlives = outlives;
     }
 
@@ -93,7 +102,11 @@ impl Node {
 
     /// Gives the node new ports, which it uses from the next start on.
     pub fn relocate(&mut self) {
-        [self.client, self.peer, self.http] = [Port::reserve(), Port::reserve(), Port::reserve()];
+        [self.client, self.peer, self.http] = [
+            ReservedPort::reserve(),
+            ReservedPort::reserve(),
+            ReservedPort::reserve(),
+        ];
     }
 
     /// The node's id.
@@ -190,7 +203,7 @@ impl Node {
             None => (self.program.clone(), self.args()),
             Some(path) => to_stderr(path, &self.program, self.args()),
         };
-        let process = Process::spawn_in(&environment, &program, &args, self.outlives, &self.log())
+        let process = Process::spawn_with_env(&environment, &program, &args, self.outlives, &self.log())
             .expect("start a node");
         self.process.insert(process).pid()
     }
@@ -212,7 +225,7 @@ impl Node {
     pub fn let_be(&mut self) -> Option<u32> {
         let process = self.process.take()?;
         let pid = process.pid();
-        process.let_be();
+        process.detach();
         Some(pid)
     }
 
@@ -226,7 +239,7 @@ impl Node {
     /// Stops the node with SIGTERM, and returns the exit status.
     pub async fn terminate(&mut self, within: Duration) -> ExitStatus {
         self.process().signal(Signal::Term);
-        let ended = self.process().end(within).await;
+        let ended = self.process().wait_for_exit(within).await;
         match ended {
             Ok(status) => {
                 self.process = None;
@@ -245,7 +258,7 @@ impl Node {
         let Some(process) = &mut self.process else {
             return Ok(());
         };
-        match process.ended() {
+        match process.exit_status() {
             None => Ok(()),
             Some(status) => Err(format!(
                 "node {} ended by itself (code {:?}, signal {:?}):\n{}",
@@ -262,7 +275,7 @@ impl Node {
         format!(
             "--- the end of node {}'s log:\n{}",
             self.id,
-            tail(&self.log(), 40)
+            log_tail(&self.log(), 40)
         )
     }
 }

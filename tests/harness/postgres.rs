@@ -8,15 +8,15 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 use crate::eventually::eventually;
-use crate::ports::Port;
-use crate::process::{Outlives, Process};
+use crate::ports::ReservedPort;
+use crate::process::{OnHarnessExit, Process};
 
 /// The credential of the server's user.
 pub const CREDENTIAL: &str = r#"{"user":"pushrail","password":"correct horse"}"#;
 
 /// A server with an empty database `shop`, a user and a self-signed certificate.
 pub struct Postgres {
-    port: Port,
+    port: ReservedPort,
     process: Option<Process>,
     // Order: this field is last, so that the server exits before its files are removed.
     directory: TempDir,
@@ -55,7 +55,7 @@ impl Postgres {
         let who = "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n";
         fs::write(data.join("pg_hba.conf"), who).expect("write who is let in");
         let mut server = Self {
-            port: Port::reserve(),
+            port: ReservedPort::reserve(),
             process: None,
             directory,
         };
@@ -96,7 +96,7 @@ impl Postgres {
         args.extend(["-D".to_owned(), at.join("data").display().to_string()]);
         args.extend(settings.into_iter().flatten());
         let log = at.join("log");
-        let process = Process::spawn(Path::new(server.get_program()), &args, Outlives::Nothing, &log);
+        let process = Process::spawn(Path::new(server.get_program()), &args, OnHarnessExit::Kill, &log);
         self.process = Some(process.expect("start postgres; `tests/run` installs it"));
         eventually("PostgreSQL answers", Duration::from_secs(30), || async {
             self.try_ask("postgres", "SELECT 1").map(drop)

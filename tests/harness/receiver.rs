@@ -13,7 +13,7 @@ use axum::body::Bytes;
 use axum::extract::{ConnectInfo, DefaultBodyLimit, State};
 use axum::http::{HeaderMap, Method, Uri};
 use axum::response::Response;
-use pushrail_jepsen::callers::{Caller, Prompt};
+use pushrail_jepsen::callers::{CallerInfo, NoDelayListener};
 use standardwebhooks::Webhook;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::answering::respond;
 use crate::behaviour::{Answer, Behaviour, Seen};
-use crate::ports::Port;
+use crate::ports::ReservedPort;
 
 /// The result of checking a request's signature with the Standard Webhooks reference library.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,7 +88,7 @@ struct Running {
 
 /// A receiver with its own port.
 pub struct Receiver {
-    port: Port,
+    port: ReservedPort,
     shared: Arc<Shared>,
     running: Mutex<Option<Running>>,
 }
@@ -96,11 +96,11 @@ pub struct Receiver {
 impl Receiver {
     /// Starts a receiver. Paths without a script respond with 200.
     pub async fn start() -> Self {
-        Self::on(Port::reserve()).await
+        Self::on(ReservedPort::reserve()).await
     }
 
     /// Starts a receiver on this port.
-    pub async fn on(port: Port) -> Self {
+    pub async fn on(port: ReservedPort) -> Self {
         let shared = Shared {
             paths: Mutex::default(),
             log: Mutex::default(),
@@ -181,8 +181,8 @@ impl Receiver {
         let stopped = stop.clone();
         let server = tokio::spawn(async move {
             axum::serve(
-                Prompt(listener),
-                app.into_make_service_with_connect_info::<Caller>(),
+                NoDelayListener(listener),
+                app.into_make_service_with_connect_info::<CallerInfo>(),
             )
             .with_graceful_shutdown(stopped.cancelled_owned())
             .await
@@ -270,7 +270,7 @@ impl Drop for Open<'_> {
 
 async fn receive(
     State((shared, stop)): State<(Arc<Shared>, CancellationToken)>,
-    ConnectInfo(sender): ConnectInfo<Caller>,
+    ConnectInfo(sender): ConnectInfo<CallerInfo>,
     method: Method,
     uri: Uri,
     headers: HeaderMap,
@@ -278,7 +278,7 @@ async fn receive(
 ) -> Response {
     let path = uri.path().to_owned();
     let sender = match shared.names_senders.load(Ordering::Relaxed) {
-        true => sender.process().await,
+        true => sender.process_id().await,
         false => None,
     };
     let (place, answer) = shared.keep(method, &path, headers, body, sender);

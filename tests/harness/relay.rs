@@ -6,20 +6,20 @@ use std::time::Duration;
 use crate::cluster::Cluster;
 use crate::eventually::eventually;
 use crate::http;
-use crate::ports::Port;
+use crate::ports::ReservedPort;
 use crate::postgres::Postgres;
-use crate::process::{Outlives, Process, pushrail};
+use crate::process::{OnHarnessExit, Process, pushrail_binary};
 
 /// A running relay, which is killed when it is dropped.
 pub struct Relay {
     /// The relay's process.
     pub process: Process,
-    port: Port,
+    port: ReservedPort,
 }
 
 /// Creates the table `pushrail_outbox` from the printed schema, and grants the privileges that the manual lists.
 pub fn create_outbox(server: &Postgres) {
-    let printed = Command::new(pushrail())
+    let printed = Command::new(pushrail_binary())
         .args(["relay", "postgres", "--print-schema"])
         .output()
         .unwrap();
@@ -30,7 +30,7 @@ pub fn create_outbox(server: &Postgres) {
 impl Relay {
     /// Starts a relay that verifies the database's certificate and knows all nodes. `api_key` may be empty.
     pub fn start(server: &Postgres, cluster: &mut Cluster, api_key: &str) -> Self {
-        let (directory, port) = (cluster.directory(), Port::reserve());
+        let (directory, port) = (cluster.directory(), ReservedPort::reserve());
         let name = format!("relay-{}", port.address().port());
         let certificate = directory.join(format!("{name}.pem"));
         std::fs::write(&certificate, server.certificate()).unwrap();
@@ -50,7 +50,9 @@ impl Relay {
         let address = port.address().to_string();
         let args = ["relay", "postgres", "--http-listen", address.as_str()].map(str::to_owned);
         let log = directory.join(format!("{name}.log"));
-        let process = Process::spawn_in(&environment, &pushrail(), &args, Outlives::Nothing, &log).unwrap();
+        let process =
+            Process::spawn_with_env(&environment, &pushrail_binary(), &args, OnHarnessExit::Kill, &log)
+                .unwrap();
         Self { process, port }
     }
 

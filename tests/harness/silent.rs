@@ -9,7 +9,7 @@ use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpListener;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::ports::Port;
+use crate::ports::ReservedPort;
 
 #[derive(Default)]
 struct Counts {
@@ -19,7 +19,7 @@ struct Counts {
 
 /// A receiver that accepts connections and never responds.
 pub struct Silent {
-    port: Port,
+    port: ReservedPort,
     counts: Arc<Counts>,
     _task: AbortOnDropHandle<()>,
 }
@@ -27,7 +27,7 @@ pub struct Silent {
 impl Silent {
     /// Starts a receiver with its own port.
     pub async fn start() -> Self {
-        let port = Port::reserve();
+        let port = ReservedPort::reserve();
         let listener = TcpListener::bind(port.address())
             .await
             .expect("the reserved port is free");

@@ -16,7 +16,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use crate::http;
-use crate::process::pushrail;
+use crate::process::pushrail_binary;
 
 /// The bytes with which a client starts an HTTP/2 connection: the preface and an empty SETTINGS frame.
 const HTTP_2: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
@@ -42,7 +42,7 @@ impl Certificates {
     /// # Panics
     /// If that fails.
     pub fn make(directory: &Path, nodes: &[u64]) -> Self {
-        let mut command = Command::new(pushrail());
+        let mut command = Command::new(pushrail_binary());
         command.args(["certs", "--out"]).arg(directory);
         for node in nodes {
             command.args(["--node", &format!("{node}=127.0.0.1")]);

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use harness::api_client::event;
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
-use harness::ports::Port;
+use harness::ports::ReservedPort;
 use harness::tls::{Certificates, Secured};
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
@@ -109,7 +109,7 @@ async fn serves_everywhere(cluster: &mut Cluster) {
 
 /// A TCP relay that behaves like a DNS name: changing its target affects only new connections.
 struct Name {
-    port: Port,
+    port: ReservedPort,
     /// The current target, and the number of connections that were made to it.
     record: Arc<Mutex<(SocketAddr, usize)>>,
     _task: AbortOnDropHandle<()>,
@@ -117,7 +117,7 @@ struct Name {
 
 impl Name {
     async fn of(target: SocketAddr) -> Self {
-        let port = Port::reserve();
+        let port = ReservedPort::reserve();
         let listener = TcpListener::bind(port.address()).await.unwrap();
         let record = Arc::new(Mutex::new((target, 0)));
         let task = tokio::spawn(Self::relay(listener, Arc::clone(&record)));

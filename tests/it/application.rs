@@ -8,7 +8,7 @@ use std::process::Command;
 
 use harness::audit::settled;
 use harness::behaviour::Behaviour;
-use harness::process::{Outlives, Process, tail};
+use harness::process::{OnHarnessExit, Process, log_tail};
 
 use crate::over_http::{node_packages, run};
 use crate::world::{SOON, World};
@@ -99,11 +99,11 @@ async fn publishes_once_and_survives_the_first_node(folder: &Path, send: &str) {
     let enough = world.cluster.directory().join("enough");
     let python = |args: &[String]| {
         let python = folder.join("venv/bin/python");
-        Process::spawn_in(&environment, &python, args, Outlives::Nothing, &log).unwrap()
+        Process::spawn_with_env(&environment, &python, args, OnHarnessExit::Kill, &log).unwrap()
     };
 
     let program = folder.join("publish.py").display().to_string();
-    let once = python(&[program]).end(SOON).await.unwrap();
+    let once = python(&[program]).wait_for_exit(SOON).await.unwrap();
     let script = format!("{send}{MORE}");
     let mut more = python(&["-c".to_owned(), script, enough.display().to_string()]);
     world.arrived(&hook, 50).await;
@@ -111,10 +111,10 @@ async fn publishes_once_and_survives_the_first_node(folder: &Path, send: &str) {
     let before = world.receiver.taken(&hook.path).len();
     world.arrived(&hook, before + 50).await;
     fs::write(&enough, "").unwrap();
-    let ended = more.end(SOON).await.unwrap();
+    let ended = more.wait_for_exit(SOON).await.unwrap();
     settled(&world.api(), &world.endpoints, SOON).await.unwrap();
 
-    let printed = tail(&log, 50);
+    let printed = log_tail(&log, 50);
     assert!(once.success() && ended.success(), "{printed}");
     let [first, again, published] = printed.lines().collect::<Vec<_>>()[..] else {
         panic!("{printed}");

@@ -11,7 +11,7 @@ use std::process::Command;
 use harness::behaviour::Behaviour;
 use harness::eventually::eventually;
 use harness::load::Load;
-use harness::process::{Outlives, Process, Signal, pushrail};
+use harness::process::{OnHarnessExit, Process, Signal, pushrail_binary};
 
 use crate::world::{SOON, World};
 
@@ -36,7 +36,7 @@ impl Workspace {
 
     /// Runs a command, and returns its exit code and output.
     fn run(&self, line: &str) -> (Option<i32>, String) {
-        let mut command = Command::new(pushrail());
+        let mut command = Command::new(pushrail_binary());
         command.args(line.split_whitespace()).current_dir(&self.home);
         let output = command.env("PUSHRAIL_SERVER", &self.servers).output().unwrap();
         let text = [output.stdout, output.stderr].concat();
@@ -72,7 +72,7 @@ async fn each_attempt_is_followed_and_exported_once_though_a_node_dies() {
         &workspace.servers,
     ];
     let args: Vec<String> = args.map(str::to_owned).to_vec();
-    let mut tail = Process::spawn(&pushrail(), &args, Outlives::Nothing, &screen).unwrap();
+    let mut tail = Process::spawn(&pushrail_binary(), &args, OnHarnessExit::Kill, &screen).unwrap();
     let attempts = || {
         let text = workspace.read("screen");
         let lines = text.lines().filter(|line| line.starts_with("att_"));
@@ -121,7 +121,7 @@ async fn each_attempt_is_followed_and_exported_once_though_a_node_dies() {
         "as they were recorded, without a gap"
     );
     tail.signal(Signal::Int);
-    assert!(tail.end(SOON).await.unwrap().success());
+    assert!(tail.wait_for_exit(SOON).await.unwrap().success());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,7 +6,7 @@ use harness::behaviour::Behaviour;
 use harness::cluster::Shape;
 use harness::eventually::eventually;
 use harness::http;
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use harness::released::program;
 use serde_json::{Value, json};
 
@@ -242,7 +242,7 @@ mod mixed_versions {
         }
 
         world.cluster.node(1).terminate(SOON).await;
-        world.cluster.node(1).run_with(&pushrail());
+        world.cluster.node(1).run_with(&pushrail_binary());
         world.cluster.restart(1);
         world.cluster.ready().await;
         let need_format_3 = [

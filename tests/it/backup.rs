@@ -6,7 +6,7 @@ use harness::api_client::{event, incompressible};
 use harness::behaviour::Behaviour;
 use harness::cluster::{Cluster, Shape};
 use harness::http::post_json;
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use harness::released::{NEWEST_RELEASE, program};
 use serde_json::Value;
 
@@ -156,7 +156,7 @@ mod mixed_versions {
         let hook = world.webhook("acme", "hook", Behaviour::default()).await;
         world.api().pause("acme", "hook").await.unwrap();
         world.cluster.node(1).terminate(SOON).await;
-        world.cluster.node(1).run_with(&pushrail());
+        world.cluster.node(1).run_with(&pushrail_binary());
         world.cluster.restart(1);
         world.cluster.ready().await;
         let live = Terminal::of(&mut world);

@@ -6,7 +6,7 @@ use harness::behaviour::Behaviour;
 use harness::cluster::Shape;
 use harness::eventually::eventually;
 use harness::load::{Load, Plan};
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use harness::released::{NEWEST_RELEASE, program};
 
 use crate::replicas::same_state_everywhere;
@@ -35,7 +35,7 @@ async fn owners(world: &World) -> BTreeMap<u64, usize> {
 
 async fn upgrade(world: &mut World, node: u64) {
     world.cluster.node(node).terminate(SOON).await;
-    world.cluster.node(node).run_with(&pushrail());
+    world.cluster.node(node).run_with(&pushrail_binary());
     world.cluster.restart(node);
     world.cluster.ready().await;
 }

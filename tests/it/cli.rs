@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use harness::audit::settled;
 use harness::behaviour::Behaviour;
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use harness::receiver::Signature;
 
 use crate::world::{SOON, World};
@@ -32,7 +32,7 @@ impl Shell {
     }
 
     fn run(&self, line: &str) -> Output {
-        let mut command = Command::new(pushrail());
+        let mut command = Command::new(pushrail_binary());
         command.args(line.split_whitespace()).current_dir(&self.home);
         command
             .env("PUSHRAIL_SERVER", &self.servers)

@@ -60,15 +60,15 @@ async fn stalled_connections_are_closed_while_idle_channels_and_long_polls_stay(
         addresses.peer_address(),
     ];
     let authorization = format!("Bearer {}", node.acme);
-    let send = async |port: usize, bytes: &[u8]| callers::send(ports[port], bytes).await.unwrap();
+    let send = async |port: usize, bytes: &[u8]| callers::connect_and_send(ports[port], bytes).await.unwrap();
     let idle = send(0, HTTP2_START).await;
     let mut stalled = Vec::new();
     for port in 0..ports.len() {
-        for bytes in callers::unfinished() {
+        for bytes in callers::partial_requests() {
             stalled.push((port, send(port, &bytes).await, bytes));
         }
     }
-    let half_body = callers::request(
+    let half_body = callers::raw_request(
         "POST /v1/tenants/acme/events?type=a",
         &bearer(&node.acme),
         100,
@@ -107,7 +107,7 @@ async fn stalled_connections_are_closed_while_idle_channels_and_long_polls_stay(
     let checks = async {
         tokio::join!(
             closed,
-            timeout(SOON, callers::response_head(&mut half_http)),
+            timeout(SOON, callers::read_response_head(&mut half_http)),
             timeout(SOON, stream_ends(half_grpc)),
             timeout(SOON, stream_ends(not_reading)),
             long_poll,
@@ -140,10 +140,10 @@ async fn a_flood_of_connections_leaves_descriptors_for_the_store_and_for_other_c
         let flood = async {
             let mut flood = Vec::new();
             for _ in 0..520 {
-                flood.push(callers::send(port, b"").await.unwrap());
+                flood.push(callers::connect_and_send(port, b"").await.unwrap());
             }
             // Once the node responds on one more connection, it has accepted all the earlier connections.
-            let mut last = callers::send(port, HTTP2_START).await.unwrap();
+            let mut last = callers::connect_and_send(port, HTTP2_START).await.unwrap();
             timeout(SOON, last.read_u8()).await.unwrap().unwrap();
             flood
         };
@@ -172,8 +172,8 @@ async fn key_and_role_are_checked_before_a_body_arrives() {
     let reader = key(node.http, "reader", "acme").await;
     let origin = "origin: http://localhost\r\n";
     let form = format!("key={reader}");
-    let sign_in = callers::request("POST /console/sign-in", origin, form.len(), form.as_bytes());
-    let mut signed_in = callers::send(node.http, &sign_in).await.unwrap();
+    let sign_in = callers::raw_request("POST /console/sign-in", origin, form.len(), form.as_bytes());
+    let mut signed_in = callers::connect_and_send(node.http, &sign_in).await.unwrap();
     let mut head = vec![0; 2048];
     let length = signed_in.read(&mut head).await.unwrap();
     let head = String::from_utf8_lossy(&head[..length]);
@@ -198,15 +198,15 @@ async fn key_and_role_are_checked_before_a_body_arrives() {
     ];
 
     for (target, headers, length, expected) in cases {
-        let request = callers::request(target, headers, length, b"");
-        let mut stream = callers::send(node.http, &request).await.unwrap();
+        let request = callers::raw_request(target, headers, length, b"");
+        let mut stream = callers::connect_and_send(node.http, &request).await.unwrap();
 
-        let response = timeout(SOON / 2, callers::response_head(&mut stream)).await;
+        let response = timeout(SOON / 2, callers::read_response_head(&mut stream)).await;
         assert_eq!(response.expect(target).unwrap().0, expected, "{target} {headers}");
     }
     let publish = [(":method", "POST"), (":path", "/pushrail.v1.Publisher/Publish")];
     let grpc = node.world.cluster.node(1).client_address();
-    let stream = callers::send(grpc, &[HTTP2_START, &headers(false, &publish)].concat()).await;
+    let stream = callers::connect_and_send(grpc, &[HTTP2_START, &headers(false, &publish)].concat()).await;
     assert_eq!(
         timeout(Duration::from_secs(8), stream_ends(stream.unwrap())).await,
         Ok(true)

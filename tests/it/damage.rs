@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use harness::api_client::{event, incompressible};
 use harness::cluster::{Cluster, Shape};
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 
 /// The exit code for damaged data.
 const DAMAGE: i32 = 65;
@@ -51,7 +51,7 @@ fn run(cluster: &mut Cluster) -> Output {
     let args = cluster.node(1).args();
     Command::new("timeout")
         .arg("60")
-        .arg(pushrail())
+        .arg(pushrail_binary())
         .args(args)
         .output()
         .unwrap()

@@ -7,7 +7,7 @@ use std::time::Instant;
 use harness::api_client::{ApiClient, event, incompressible, linearizable};
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
-use harness::process::{Outlives, Process, pushrail, tail};
+use harness::process::{OnHarnessExit, Process, log_tail, pushrail_binary};
 use pushrail_api::v1;
 
 use crate::world::SOON;
@@ -46,13 +46,13 @@ async fn a_disk_that_refuses_a_write_stops_the_node_at_once_and_loses_nothing_ac
     let log = cluster.directory().join("limited.log");
     // Limit the node's files to 3 MB, and ignore SIGXFSZ, so that a larger write returns an error.
     let args = ["--ignore-signal=XFSZ", "prlimit", "--fsize=3000000"].map(String::from);
-    let program = [pushrail().display().to_string()];
+    let program = [pushrail_binary().display().to_string()];
     let args: Vec<String> = args
         .into_iter()
         .chain(program)
         .chain(cluster.node(1).args())
         .collect();
-    let mut process = Process::spawn("env".as_ref(), &args, Outlives::Nothing, &log).unwrap();
+    let mut process = Process::spawn("env".as_ref(), &args, OnHarnessExit::Kill, &log).unwrap();
     let api = cluster.api(1);
     eventually("a tenant is made", SOON, || async {
         let made = api.create_tenant("acme").await;
@@ -61,9 +61,9 @@ async fn a_disk_that_refuses_a_write_stops_the_node_at_once_and_loses_nothing_ac
     .await;
 
     let acknowledged = publish_until_refused(&api, 40, 200_000).await;
-    let ended = process.end(SOON).await.unwrap();
+    let ended = process.wait_for_exit(SOON).await.unwrap();
 
-    let said = tail(&log, 40);
+    let said = log_tail(&log, 40);
     assert_eq!(ended.code(), DISK, "{said}");
     assert!(said.contains("disk failure"), "{said}");
     assert!(said.contains("File too large"), "{said}");
@@ -93,7 +93,7 @@ async fn a_disk_that_refuses_an_fsync_stops_the_node_at_once_and_the_others_go_o
     let mut acknowledged = Vec::new();
     let deadline = Instant::now() + SOON;
     let ended = loop {
-        if let Some(ended) = cluster.node(leader).process().ended() {
+        if let Some(ended) = cluster.node(leader).process().exit_status() {
             break ended;
         }
         assert!(Instant::now() < deadline, "{}", cluster.node(leader).tail());

@@ -8,7 +8,7 @@ use harness::behaviour::Behaviour;
 use harness::cluster::{brief, node_of};
 use harness::eventually::eventually;
 use harness::http::get;
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use pushrail_api::v1;
 
 use crate::world::{SOON, World};
@@ -21,7 +21,7 @@ fn node(world: &mut World, args: &[&str]) -> Output {
         .into_iter()
         .map(|id| world.cluster.node(id).client_address().to_string())
         .collect();
-    let mut command = Command::new(pushrail());
+    let mut command = Command::new(pushrail_binary());
     command
         .arg("node")
         .args(args)

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use harness::api_client::{ApiClient, event, linearizable};
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
-use harness::hostile::servers::{Behavior, Server};
+use harness::hostile::servers::{HostileServer, ServerBehavior};
 use harness::process::status_kib;
 use pushrail_api::v1;
 use tonic::Status;
@@ -17,8 +17,8 @@ use tonic::Status;
 use crate::world::SOON;
 
 /// Creates a tenant with one destination for all events. A failed attempt is retried after an hour.
-async fn connect(api: &ApiClient, tenant: &str, server: &Server, options: &str) -> Result<(), Status> {
-    let (kind, settings, credential) = server.destination(options);
+async fn connect(api: &ApiClient, tenant: &str, server: &HostileServer, options: &str) -> Result<(), Status> {
+    let (kind, settings, credential) = server.destination_config(options);
     let hour = prost_types::Duration {
         seconds: 3600,
         nanos: 0,
@@ -43,8 +43,8 @@ async fn connect(api: &ApiClient, tenant: &str, server: &Server, options: &str) 
 }
 
 /// Starts a server for a new tenant, and publishes one event to it.
-async fn deliver(api: &ApiClient, tenant: &str, behavior: Behavior, options: &str) -> Server {
-    let server = Server::start(behavior).await.unwrap();
+async fn deliver(api: &ApiClient, tenant: &str, behavior: ServerBehavior, options: &str) -> HostileServer {
+    let server = HostileServer::start(behavior).await.unwrap();
     connect(api, tenant, &server, options).await.unwrap();
     api.publish(event(tenant, "order.paid", "{}")).await.unwrap();
     server
@@ -72,7 +72,7 @@ async fn attempts(api: &ApiClient, tenant: &str, count: usize) -> Vec<String> {
     .await
 }
 
-async fn has_inserts(server: &Server, count: usize) {
+async fn has_inserts(server: &HostileServer, count: usize) {
     eventually("the insert arrives", SOON, || async {
         let inserts = server.counts().inserts.load(Relaxed);
         (inserts >= count)
@@ -100,12 +100,12 @@ async fn a_hostile_response_is_a_failed_attempt_and_the_node_stays_small() {
     let before = status_kib(node, "VmHWM");
     let members = (0..1000).map(|number| format!("127.0.{}.{}:1", 1 + number / 250, 1 + number % 250));
     let cases = [
-        (Behavior::MongoNested, "stack overflow"),
-        (Behavior::RabbitNested, ""),
-        (Behavior::PostgresEndless, "a response of more than"),
-        (Behavior::MySqlEndless, ""),
+        (ServerBehavior::MongoNested, "stack overflow"),
+        (ServerBehavior::RabbitNested, ""),
+        (ServerBehavior::PostgresEndless, "a response of more than"),
+        (ServerBehavior::MySqlEndless, ""),
         (
-            Behavior::MongoMembers(members.collect()),
+            ServerBehavior::MongoMembers(members.collect()),
             "more than 256 connections",
         ),
     ];
@@ -128,13 +128,13 @@ async fn a_hostile_response_is_a_failed_attempt_and_the_node_stays_small() {
 async fn a_crash_costs_only_its_own_destination_an_attempt_and_isolates_it_until_it_succeeds() {
     let cluster = Cluster::start(Shape::three().nodes(1)).await;
     let api = cluster.api(1);
-    let innocent = deliver(&api, "innocent", Behavior::MongoWaiting, "").await;
+    let innocent = deliver(&api, "innocent", ServerBehavior::MongoWaiting, "").await;
     has_inserts(&innocent, 1).await;
 
-    let hostile = deliver(&api, "hostile", Behavior::MongoNested, "").await;
+    let hostile = deliver(&api, "hostile", ServerBehavior::MongoNested, "").await;
     attempts(&api, "hostile", 1).await;
     has_inserts(&innocent, 2).await;
-    innocent.set(Behavior::MongoSound);
+    innocent.set_behavior(ServerBehavior::MongoHealthy);
 
     assert_eq!(attempts(&api, "innocent", 1).await, [""]);
     let inserts = || hostile.counts().inserts.load(Relaxed);
@@ -142,12 +142,12 @@ async fn a_crash_costs_only_its_own_destination_an_attempt_and_isolates_it_until
     // Each step gives the server's behaviour and the expected total number of inserts. Destinations share one driver
     // process. If an insert crashes that shared process, the insert is repeated. No other insert is repeated.
     let steps = [
-        (Behavior::MongoNested, 3),
-        (Behavior::MongoSound, 4),
-        (Behavior::MongoNested, 6),
+        (ServerBehavior::MongoNested, 3),
+        (ServerBehavior::MongoHealthy, 4),
+        (ServerBehavior::MongoNested, 6),
     ];
     for (step, (behavior, expected)) in steps.into_iter().enumerate() {
-        hostile.set(behavior);
+        hostile.set_behavior(behavior);
         api.publish(event("hostile", "order.paid", "{}")).await.unwrap();
         attempts(&api, "hostile", step + 2).await;
         assert_eq!(inserts(), expected, "step {step}");
@@ -168,7 +168,7 @@ async fn a_confined_driver_process_that_hangs_or_is_killed_is_replaced_without_a
 
     for signal in ["STOP", "KILL"] {
         let tenant = signal.to_lowercase();
-        let server = deliver(&api, &tenant, Behavior::MongoWaiting, "").await;
+        let server = deliver(&api, &tenant, ServerBehavior::MongoWaiting, "").await;
         has_inserts(&server, 1).await;
         let child = driver_process(cluster.node(1).process().pid()).await;
         let file = |name: &str| fs::read_to_string(format!("/proc/{child}/{name}"));
@@ -182,7 +182,7 @@ async fn a_confined_driver_process_that_hangs_or_is_killed_is_replaced_without_a
             .status();
         assert!(sent.unwrap().success());
         has_inserts(&server, 2).await;
-        server.set(Behavior::MongoSound);
+        server.set_behavior(ServerBehavior::MongoHealthy);
 
         assert_eq!(attempts(&api, &tenant, 1).await, [""], "{signal}");
     }
@@ -206,7 +206,13 @@ async fn mongodb_reaches_neither_the_nodes_identity_nor_a_unix_socket_and_opens_
     let member: String = path.bytes().map(|byte| format!("%{byte:02x}")).collect();
 
     let pool = "?minPoolSize=200&maxPoolSize=200&maxConnecting=200";
-    let server = deliver(&api, "acme", Behavior::MongoMembers(vec![member + ".sock"]), pool).await;
+    let server = deliver(
+        &api,
+        "acme",
+        ServerBehavior::MongoMembers(vec![member + ".sock"]),
+        pool,
+    )
+    .await;
     let identity = "?authMechanism=MONGODB-OIDC&authMechanismProperties=ENVIRONMENT:k8s";
     let created = connect(&api, "globex", &server, identity).await;
 

@@ -6,7 +6,7 @@ use std::net::TcpListener;
 use std::process::{Command, Output, Stdio};
 
 use harness::behaviour::Behaviour;
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 
 use crate::world::World;
 
@@ -25,7 +25,7 @@ fn key(said: &str) -> String {
 #[test]
 fn ctrl_c_names_the_key_that_was_drawn() {
     let mute = TcpListener::bind("127.0.0.1:0").unwrap();
-    let command = Command::new(pushrail())
+    let command = Command::new(pushrail_binary())
         .args([
             "publish",
             "--tenant",
@@ -62,7 +62,7 @@ async fn a_batch_whose_results_cannot_be_written_names_its_key_and_a_repeat_is_h
     std::fs::write(&file, "{\"type\":\"orders.paid\",\"data\":1}\n").unwrap();
     let server = world.cluster.node(1).client_address().to_string();
     let publish = |more: &[&str], out: Stdio| {
-        Command::new(pushrail())
+        Command::new(pushrail_binary())
             .args(["publish", "--tenant", "acme", "-o", "json", "--batch-file"])
             .arg(&file)
             .args(more)

@@ -7,7 +7,7 @@ use harness::api_client::event;
 use harness::behaviour::Behaviour;
 use harness::cluster::{Cluster, Shape};
 use harness::http::{get, post_json};
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use harness::released::program;
 use serde_json::{Value, json};
 
@@ -35,7 +35,7 @@ components:
 /// Runs a command, checks its exit code, and returns its JSON output.
 fn run(world: &mut World, line: &str, code: i32) -> Value {
     let server = world.cluster.node(1).client_address().to_string();
-    let mut command = Command::new(pushrail());
+    let mut command = Command::new(pushrail_binary());
     command
         .args(line.split_whitespace())
         .args(["-o", "json", "--server", &server]);
@@ -171,7 +171,7 @@ mod mixed_versions {
         has(&example, "catalogue of event types");
 
         cluster.node(1).terminate(SOON).await;
-        cluster.node(1).run_with(&pushrail());
+        cluster.node(1).run_with(&pushrail_binary());
         cluster.restart(1);
         cluster.ready().await;
 

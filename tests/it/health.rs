@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use harness::api_client::{ApiClient, event};
 use harness::behaviour::Behaviour;
-use harness::eventually::{eventually, throughout};
+use harness::eventually::{assert_holds_for, eventually};
 use harness::http::get;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
@@ -117,7 +117,7 @@ async fn a_node_that_lost_its_disk_makes_no_quorum_and_is_filled_once_there_is_o
     fs::remove_dir_all(world.cluster.node(emptied).data_dir()).unwrap();
     world.cluster.restart(emptied);
 
-    throughout("two of three run, and nothing can be kept", A_WHILE, || async {
+    assert_holds_for("two of three run, and nothing can be kept", A_WHILE, || async {
         readyz(address, 503).await.map(drop)
     })
     .await;

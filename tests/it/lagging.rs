@@ -7,7 +7,7 @@ use harness::api_client::{ApiClient, event};
 use harness::behaviour::Behaviour;
 use harness::brake::{APPLY, Brake};
 use harness::cluster::{Shape, brief, node_of};
-use harness::eventually::{eventually, throughout};
+use harness::eventually::{assert_holds_for, eventually};
 use pushrail_api::v1;
 
 use crate::world::{SOON, World};
@@ -116,7 +116,7 @@ async fn a_leader_whose_state_is_behind_gives_way_to_a_level_one_and_once_only()
     let _brake = held_back(&mut world, slow).await;
     // Block the up-to-date node's connections to the slow node, so that the up-to-date node cannot win an election. It
     // can still answer the slow node's requests.
-    world.cluster.network().cut(level, slow);
+    world.cluster.network().cut_link(level, slow);
     world.cluster.kill(leader);
     let behind = world.cluster.api(slow);
     let term = eventually("the one that is behind leads", SOON, || async {
@@ -142,7 +142,7 @@ async fn a_leader_whose_state_is_behind_gives_way_to_a_level_one_and_once_only()
     leads(&api, term).await;
     // Only poll the status here, without publishing, because the slow node's Raft core eventually blocks if too many
     // entries are left unapplied.
-    throughout("it goes on leading", A_WHILE, || async {
+    assert_holds_for("it goes on leading", A_WHILE, || async {
         let status = api.status().await.map_err(|status| status.to_string())?;
         ((status.leader_node, status.term) == (level, term))
             .then_some(())

@@ -67,7 +67,7 @@ async fn within_a_second<T>(case: &str, call: impl AsyncFn() -> T) -> T {
 fn oversized_requests(key: &str) -> Vec<(Vec<u8>, &'static str)> {
     let raw = |target: &str, headers: &str, body: &[u8]| {
         let headers = format!("{}connection: close\r\n{headers}", bearer(key));
-        callers::request(target, &headers, body.len(), body)
+        callers::raw_request(target, &headers, body.len(), body)
     };
     let post = |path: &str, body: Value| raw(&format!("POST /v1/{path}"), "", body.to_string().as_bytes());
     let get = |path: String| raw(&format!("GET /v1/tenants/acme/{path}"), "", b"");
@@ -89,7 +89,7 @@ fn oversized_requests(key: &str) -> Vec<(Vec<u8>, &'static str)> {
         raw(target, "content-encoding: gzip\r\n", &encoder.finish().unwrap())
     };
     let declared =
-        |target: &str, headers: &str, limit: usize| callers::request(target, headers, 10 * limit, b"");
+        |target: &str, headers: &str, limit: usize| callers::raw_request(target, headers, 10 * limit, b"");
     let objects = format!(r#"{{"a":[{}0]}}"#, r#"{"":0},"#.repeat(1_100_000));
     let line = "{\"type\":\"a\",\"data\":1}\n";
     let (lines, events) = (
@@ -222,7 +222,7 @@ async fn ten_times_each_size_and_count_is_rejected_within_a_second() {
             let case = request[..request.len().min(400)].escape_ascii().to_string();
             let response = within_a_second(&case, async || {
                 let mut response = String::new();
-                let mut stream = callers::send(node.http, request).await.unwrap();
+                let mut stream = callers::connect_and_send(node.http, request).await.unwrap();
                 timeout(SOON, stream.read_to_string(&mut response))
                     .await
                     .expect(&case)
@@ -298,7 +298,7 @@ async fn a_tenant_that_asks_for_ten_times_its_share_leaves_slots_to_others() {
         };
         api.events().list(with_key(request, ADMIN_KEY)).await.map(drop)
     };
-    let upload = callers::request(
+    let upload = callers::raw_request(
         "POST /v1/tenants/acme/events?type=a",
         &bearer(&node.acme),
         8 * MIB,
@@ -321,8 +321,8 @@ async fn a_tenant_that_asks_for_ten_times_its_share_leaves_slots_to_others() {
 
         let mut uploads = FuturesUnordered::new();
         for _ in 0..160 {
-            let mut stream = callers::send(node.http, &upload).await.unwrap();
-            uploads.push(async move { callers::response_head(&mut stream).await.unwrap() });
+            let mut stream = callers::connect_and_send(node.http, &upload).await.unwrap();
+            uploads.push(async move { callers::read_response_head(&mut stream).await.unwrap() });
         }
         // Skip responses with status 408, because the first uploads can time out on a busy machine.
         let (status, head) = uploads

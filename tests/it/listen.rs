@@ -9,7 +9,7 @@ use harness::behaviour::Behaviour;
 use harness::cluster::Shape;
 use harness::eventually::eventually;
 use harness::load::{Load, Plan};
-use harness::process::{Outlives, Process, Signal, pushrail};
+use harness::process::{OnHarnessExit, Process, Signal, pushrail_binary};
 use harness::receiver::{Request, Signature};
 use pushrail_api::failure::reason;
 use pushrail_api::v1;
@@ -43,7 +43,7 @@ impl Terminal {
         args.extend(more);
         let args: Vec<String> = args.into_iter().map(str::to_owned).collect();
         let screen = home.join(name);
-        let process = Process::spawn(&pushrail(), &args, Outlives::Nothing, &screen).unwrap();
+        let process = Process::spawn(&pushrail_binary(), &args, OnHarnessExit::Kill, &screen).unwrap();
         let terminal = Self { process, screen };
         terminal.shows("forwarding events of tenant acme").await;
         terminal
@@ -66,7 +66,7 @@ impl Terminal {
     /// Stops the listener with Ctrl-C, and returns the event id that it prints for resuming with `--after`.
     async fn end(mut self) -> String {
         self.process.signal(Signal::Int);
-        let status = self.process.end(SOON).await.unwrap();
+        let status = self.process.wait_for_exit(SOON).await.unwrap();
         let line = self.shows("--after evt_").await;
         assert!(status.success(), "{status}: {}", self.text());
         line.split_whitespace().last().unwrap().to_owned()
@@ -283,7 +283,13 @@ async fn a_node_that_stops_sends_whoever_waits_to_another_one() {
         looks.list(waiting(0)).await.unwrap();
         world.cluster.node(node).process().signal(Signal::Term);
     });
-    let status = world.cluster.node(node).process().end(SOON).await.unwrap();
+    let status = world
+        .cluster
+        .node(node)
+        .process()
+        .wait_for_exit(SOON)
+        .await
+        .unwrap();
     world.cluster.kill(node);
 
     let refused = refused.unwrap_err();

@@ -11,7 +11,7 @@ use harness::api_client::{ApiClient, event, linearizable};
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
 use harness::http::get;
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 
 use crate::world::SOON;
 
@@ -93,7 +93,7 @@ async fn a_log_within_its_limits_starts_after_a_kill_and_still_refuses_damage() 
     fs::write(&newest, bytes).unwrap();
     let output = Command::new("timeout")
         .arg("60")
-        .arg(pushrail())
+        .arg(pushrail_binary())
         .args(cluster.node(1).args())
         .output()
         .unwrap();

@@ -35,7 +35,7 @@ async fn replace(cluster: &Cluster, api: &ApiClient, node: u64, by: u64) -> Resu
 
 /// Waits until a node exits, and returns its exit code.
 pub(crate) async fn ended(cluster: &mut Cluster, node: u64) -> Option<i32> {
-    let ended = cluster.node(node).process().end(SOON).await.unwrap();
+    let ended = cluster.node(node).process().wait_for_exit(SOON).await.unwrap();
     cluster.kill(node);
     ended.code()
 }

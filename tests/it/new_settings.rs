@@ -1,7 +1,7 @@
 //! Destination settings that release 9aaaee1 cannot use are rejected until the cluster's data format is raised.
 
 use harness::cluster::{Cluster, Shape};
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use harness::released::program;
 use serde_json::{Value, json};
 
@@ -101,7 +101,7 @@ mod mixed_versions {
         ];
 
         cluster.node(1).terminate(SOON).await;
-        cluster.node(1).run_with(&pushrail());
+        cluster.node(1).run_with(&pushrail_binary());
         cluster.restart(1);
         cluster.ready().await;
 

@@ -4,10 +4,10 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 
 fn run(args: &[&str], environment: &[(&str, &str)]) -> Output {
-    let mut command = Command::new(pushrail());
+    let mut command = Command::new(pushrail_binary());
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("PUSHRAIL_")) {
         command.env_remove(name);
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use harness::behaviour::Behaviour;
 use harness::http::get;
-use harness::process::{Outlives, Process, pushrail, tail};
+use harness::process::{OnHarnessExit, Process, log_tail, pushrail_binary};
 
 use crate::world::World;
 
@@ -94,7 +94,7 @@ async fn no_input_makes_a_node_fail_or_answer_otherwise_than_documented() {
     let inside = "setpriv --pdeathsig KILL -- unshare --pid --fork --kill-child --";
     let words = [alone, inside].into_iter().flat_map(str::split_whitespace);
     let mut args: Vec<String> = words.map(str::to_owned).collect();
-    let paths = [python, here().join("fuzz.py"), pushrail()];
+    let paths = [python, here().join("fuzz.py"), pushrail_binary()];
     args.extend(paths.map(|path| path.display().to_string()));
     args.push(FUZZED_SECONDS.to_owned());
     let environment = [
@@ -102,10 +102,20 @@ async fn no_input_makes_a_node_fail_or_answer_otherwise_than_documented() {
         ("PYTHONDONTWRITEBYTECODE".to_owned(), "1".to_owned()),
     ];
 
-    let fuzzer = Process::spawn_in(&environment, Path::new("unshare"), &args, Outlives::Nothing, &log);
-    let ended = fuzzer.unwrap().end(FUZZED_WITHIN).await;
+    let fuzzer = Process::spawn_with_env(
+        &environment,
+        Path::new("unshare"),
+        &args,
+        OnHarnessExit::Kill,
+        &log,
+    );
+    let ended = fuzzer.unwrap().wait_for_exit(FUZZED_WITHIN).await;
 
-    assert!(ended.is_ok_and(|status| status.success()), "{}", tail(&log, 200));
+    assert!(
+        ended.is_ok_and(|status| status.success()),
+        "{}",
+        log_tail(&log, 200)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

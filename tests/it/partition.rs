@@ -52,7 +52,7 @@ async fn a_node_that_asks_and_is_not_reached_loses_its_shards_and_is_not_ready()
     let api = world.cluster.api(leader);
 
     // Block only the leader's requests to the node. The node's own requests still reach the leader and get responses.
-    world.cluster.network().cut(leader, deaf);
+    world.cluster.network().cut_link(leader, deaf);
     let kind = format!("{}.made", hook.destination);
     api.publish(event("acme", &kind, "{}")).await.unwrap();
 

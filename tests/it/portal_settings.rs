@@ -3,7 +3,7 @@
 
 use harness::cluster::{Cluster, Shape};
 use harness::http::{self, Method};
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use harness::released::program;
 use serde_json::json;
 
@@ -198,7 +198,7 @@ mod mixed_versions {
         has(&terminal.fails(&dark_link), "upgrade");
 
         cluster.node(1).terminate(SOON).await;
-        cluster.node(1).run_with(&pushrail());
+        cluster.node(1).run_with(&pushrail_binary());
         cluster.restart(1);
         cluster.ready().await;
 

@@ -99,7 +99,7 @@ async fn each_committed_row_becomes_one_event_while_relay_database_and_leader_ar
         );
     }
     third.process.signal(Signal::Term);
-    assert!(third.process.end(SOON).await.unwrap().success());
+    assert!(third.process.wait_for_exit(SOON).await.unwrap().success());
 }
 
 #[tokio::test(flavor = "multi_thread")]

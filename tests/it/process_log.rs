@@ -12,7 +12,7 @@ use harness::behaviour::Behaviour;
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
 use harness::http::get;
-use harness::process::{Outlives, Process, pushrail};
+use harness::process::{OnHarnessExit, Process, pushrail_binary};
 use tempfile::TempDir;
 
 use crate::world::{SOON, World};
@@ -33,7 +33,7 @@ impl Pipe {
         let script = format!("exec {reader} <'{}'", path.display());
         let args = ["-c".to_owned(), script];
         let log = directory.path().join("log");
-        let reader = Process::spawn(Path::new("sh"), &args, Outlives::Nothing, &log).unwrap();
+        let reader = Process::spawn(Path::new("sh"), &args, OnHarnessExit::Kill, &log).unwrap();
         Self { directory, reader }
     }
 
@@ -136,7 +136,7 @@ async fn no_command_panics_where_its_output_is_not_taken() {
         ("events get evt_1 --tenant acme", [2, 2]),
     ] {
         for ((stdout, stderr), code) in outputs().into_iter().zip(outputs()).zip(codes) {
-            let ended = Command::new(pushrail())
+            let ended = Command::new(pushrail_binary())
                 .args(line.split_whitespace())
                 .env("PUSHRAIL_SERVER", &server)
                 .stdin(Stdio::null())
@@ -158,7 +158,7 @@ fn a_node_that_cannot_start_ends_also_where_its_reason_is_not_read() {
     std::thread::spawn(move || stuck.write_all(&[b'x'; 1 << 20]));
 
     let asked = Instant::now();
-    let ended = Command::new(pushrail())
+    let ended = Command::new(pushrail_binary())
         .args(["serve", "--set", "nothing=1"])
         .stdout(Stdio::null())
         .stderr(stderr)

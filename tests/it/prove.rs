@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
-use harness::process::{beside, pushrail};
+use harness::process::{find_sibling_binary, pushrail_binary};
 
 /// Selects all workloads except backups, which find none of the deliberate bugs and would slow the search.
 const WITHOUT_BACKUPS: &str = "--workload=publish,settings,letters,reads";
@@ -17,7 +17,7 @@ const RATE: &str = "--rate=100";
 /// Runs `pushrail-jepsen run` on this binary. The history is kept if the run fails.
 fn run(binary: &Path, args: &[&str], environment: &[(&str, &str)]) -> (Output, tempfile::TempDir) {
     let out = tempfile::tempdir().unwrap();
-    let program = beside("pushrail-jepsen").expect("the failure suite; `tests/run` builds it");
+    let program = find_sibling_binary("pushrail-jepsen").expect("the failure suite; `tests/run` builds it");
     let mut command = Command::new(program);
     command.envs(environment.iter().copied());
     command.arg("run").args(args).arg("--binary").arg(binary);
@@ -43,7 +43,7 @@ fn hostile_callers_and_servers_stop_no_node_and_lose_nothing() {
 }
 
 fn is_valid(args: &[&str]) {
-    let (output, out) = run(&pushrail(), args, &[]);
+    let (output, out) = run(&pushrail_binary(), args, &[]);
 
     let (said, progress) = (
         String::from_utf8_lossy(&output.stdout),
@@ -80,7 +80,7 @@ fn a_restored_cluster_that_sends_is_found() {
         "--time=5s",
         "--rate=100",
     ];
-    let (output, _out) = run(&script, &args, &[("REAL", pushrail().to_str().unwrap())]);
+    let (output, _out) = run(&script, &args, &[("REAL", pushrail_binary().to_str().unwrap())]);
 
     let judged = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(1), "{judged}");
@@ -90,7 +90,7 @@ fn a_restored_cluster_that_sends_is_found() {
 /// Runs the suite with these faults against `pushrail-faulty`, a build with deliberate bugs. Checks that the suite
 /// finds `bug`, and that its report contains one of the strings in `said`.
 fn finds(bug: &str, faults: &str, time: &str, said: &[&str]) {
-    let faulty = beside("pushrail-faulty").expect("`pushrail` with bugs; `tests/run` builds it");
+    let faulty = find_sibling_binary("pushrail-faulty").expect("`pushrail` with bugs; `tests/run` builds it");
     let began = Instant::now();
     let (output, _out) = run(
         &faulty,

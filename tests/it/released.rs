@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use harness::released::{RELEASES, data_format, unpack};
 use prost::Message as _;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
@@ -25,7 +25,7 @@ fn every_command_and_flag_of_a_release_is_known() {
             }
         }
         for (command, flags) in flags {
-            let mut help = Command::new(pushrail());
+            let mut help = Command::new(pushrail_binary());
             let help = help
                 .args(command.split_whitespace())
                 .arg("--help")
@@ -50,7 +50,7 @@ fn the_configuration_of_a_release_is_taken() {
         let kept = tempfile::tempdir().unwrap();
         unpack(release, kept.path());
         let file = kept.path().join("node.toml");
-        let checked = Command::new(pushrail())
+        let checked = Command::new(pushrail_binary())
             .args(["config", "check", "--config"])
             .arg(&file)
             .output()

@@ -10,8 +10,8 @@ use harness::cluster::Cluster;
 use harness::eventually::eventually;
 use harness::http::{Method, get, request, send};
 use harness::node::Node;
-use harness::ports::{Port, RELEASED_RECEIVER};
-use harness::process::pushrail;
+use harness::ports::{RELEASED_RECEIVER, ReservedPort};
+use harness::process::pushrail_binary;
 use harness::receiver::Receiver;
 use harness::released::{RELEASES, data_format, unpack};
 use jiff::Timestamp;
@@ -87,7 +87,7 @@ fn opened(kept: tempfile::TempDir, ahead: i64) -> Cluster {
         format!("credentials.keys_file={}", keys.display()),
     ];
     let nodes = (1..=3_u16).map(|id| {
-        let ports = [0, 1, 2].map(|place| Port::exactly(24_000 + id * 10 + place));
+        let ports = [0, 1, 2].map(|place| ReservedPort::reserve_fixed(24_000 + id * 10 + place));
         let mut node = Node::at(id.into(), ports, kept.path(), &settings);
         fs::rename(kept.path().join(id.to_string()), node.data_dir()).unwrap();
         node.settable_wall();
@@ -100,7 +100,7 @@ fn opened(kept: tempfile::TempDir, ahead: i64) -> Cluster {
 
 /// Runs a command that must succeed, and returns its stdout.
 fn run(servers: &str, line: &str) -> String {
-    let mut command = Command::new(pushrail());
+    let mut command = Command::new(pushrail_binary());
     command
         .args(line.split_whitespace())
         .env("PUSHRAIL_SERVER", servers);
@@ -206,7 +206,7 @@ async fn has_metrics(cluster: &mut Cluster, released: &str) {
 /// Resumes the destinations that are paused in the data of formats 2 and 3, and checks that their events arrive in
 /// order, transformed and decrypted.
 async fn sends_what_waited(servers: &str) {
-    let receiver = Receiver::on(Port::exactly(RELEASED_RECEIVER)).await;
+    let receiver = Receiver::on(ReservedPort::reserve_fixed(RELEASED_RECEIVER)).await;
     for (tenant, destination, expected) in [
         (
             "Org_2.Live",

@@ -25,7 +25,11 @@ pub(crate) async fn same_state_everywhere(cluster: &mut Cluster) {
     for id in cluster.ids() {
         cluster.node(id).process().signal(Signal::Term);
         cluster.thaw(id);
-        let status = cluster.node(id).process().end(Duration::from_secs(60)).await;
+        let status = cluster
+            .node(id)
+            .process()
+            .wait_for_exit(Duration::from_secs(60))
+            .await;
         let status = status.unwrap_or_else(|saw| panic!("{saw}\n{}", cluster.node(id).tail()));
         assert!(
             status.success(),

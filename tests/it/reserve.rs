@@ -12,7 +12,7 @@ use harness::behaviour::Behaviour;
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
 use harness::http;
-use harness::process::{Outlives, Process};
+use harness::process::{OnHarnessExit, Process};
 use harness::receiver::Receiver;
 use pushrail_api::{Accepted, failure, v1};
 use tonic::Code;
@@ -128,7 +128,14 @@ mod small_disk {
             .await
             .ok();
         assert_eq!(
-            world.cluster.node(3).process().end(SOON).await.unwrap().code(),
+            world
+                .cluster
+                .node(3)
+                .process()
+                .wait_for_exit(SOON)
+                .await
+                .unwrap()
+                .code(),
             Some(74)
         );
         world.cluster.kill(3);
@@ -140,7 +147,14 @@ mod small_disk {
         // Restart the node while its disk is still full, as a supervisor would.
         world.cluster.restart(3);
         assert_eq!(
-            world.cluster.node(3).process().end(SOON).await.unwrap().code(),
+            world
+                .cluster
+                .node(3)
+                .process()
+                .wait_for_exit(SOON)
+                .await
+                .unwrap()
+                .code(),
             Some(74)
         );
         world.cluster.kill(3);
@@ -269,7 +283,7 @@ impl SmallDisk {
         let holder = Process::spawn(
             "unshare".as_ref(),
             &args,
-            Outlives::Nothing,
+            OnHarnessExit::Kill,
             &point.with_extension("log"),
         )
         .unwrap();

@@ -10,8 +10,8 @@ use harness::api_client::event;
 use harness::cluster::Cluster;
 use harness::eventually::eventually;
 use harness::http::get;
-use harness::ports::Port;
-use harness::process::{Outlives, Process};
+use harness::ports::ReservedPort;
+use harness::process::{OnHarnessExit, Process};
 use pushrail_api::v1;
 
 use crate::world::SOON;
@@ -68,7 +68,7 @@ fn client(programs: &Path, args: &[&str]) -> Result<String, String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn events_arrive_in_few_objects_each_once() {
     let programs = set_up();
-    let port = Port::reserve();
+    let port = ReservedPort::reserve();
     let url = format!("http://{}", port.address());
     let args = [
         "-H".to_owned(),
@@ -78,7 +78,7 @@ async fn events_arrive_in_few_objects_each_once() {
     ];
     let cluster = Cluster::three().await;
     let log = cluster.directory().join("moto.log");
-    let _server = Process::spawn(&programs.join("moto_server"), &args, Outlives::Nothing, &log).unwrap();
+    let _server = Process::spawn(&programs.join("moto_server"), &args, OnHarnessExit::Kill, &log).unwrap();
     eventually("the server listens", SOON, || async {
         get(port.address(), "/moto-api/").await.map(drop)
     })

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use harness::eventually::eventually;
 use harness::http::{Method, get, post_json, request, send};
-use harness::process::{Outlives, Process, Signal, pushrail, tail};
+use harness::process::{OnHarnessExit, Process, Signal, log_tail, pushrail_binary};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -32,15 +32,15 @@ impl Sandbox {
         // Set `TMPDIR` through `env`, which executes the program under the same process ID, so signals still reach it.
         let mut all = vec![
             format!("TMPDIR={}", temporary.display()),
-            pushrail().display().to_string(),
+            pushrail_binary().display().to_string(),
             "sandbox".to_owned(),
             "--output=json".to_owned(),
         ];
         all.extend(args.iter().map(|arg| (*arg).to_owned()));
-        let mut process = Process::spawn(Path::new("env"), &all, Outlives::Nothing, &log).unwrap();
+        let mut process = Process::spawn(Path::new("env"), &all, OnHarnessExit::Kill, &log).unwrap();
         let about = eventually("the sandbox starts", SOON, || {
-            let ended = process.ended();
-            let text = tail(&log, 50);
+            let ended = process.exit_status();
+            let text = log_tail(&log, 50);
             async move {
                 let line = text.lines().find(|line| line.starts_with('{'));
                 let about = line.and_then(|line| serde_json::from_str(line).ok());
@@ -68,7 +68,7 @@ impl Sandbox {
         PathBuf::from(self.text("directory"))
     }
 
-    /// Runs `pushrail` with the variables that the sandbox prints, and returns its stdout.
+    /// Runs `pushrail_binary` with the variables that the sandbox prints, and returns its stdout.
     fn run(&self, args: &[&str]) -> String {
         let servers: Vec<&str> = self.about["servers"]
             .as_array()
@@ -76,7 +76,7 @@ impl Sandbox {
             .iter()
             .map(|server| server.as_str().unwrap())
             .collect();
-        let output = Command::new(pushrail())
+        let output = Command::new(pushrail_binary())
             .args(args)
             .env("PUSHRAIL_SERVER", servers.join(","))
             .env("PUSHRAIL_TENANT", self.text("tenant"))
@@ -96,11 +96,11 @@ impl Sandbox {
 
     async fn interrupt(&mut self) {
         self.process.signal(Signal::Int);
-        let ended = self.process.end(SOON).await.unwrap();
+        let ended = self.process.wait_for_exit(SOON).await.unwrap();
         assert!(
             ended.success(),
             "{ended:?}: {}",
-            tail(&self.around.path().join("said"), 50)
+            log_tail(&self.around.path().join("said"), 50)
         );
     }
 }
@@ -221,7 +221,7 @@ async fn a_kept_sandbox_makes_anew_what_was_removed_from_it_and_no_route_twice()
     second.interrupt().await;
     let mut third = Sandbox::start(&[&keep]).await;
 
-    let said = tail(&second.around.path().join("said"), 100);
+    let said = log_tail(&second.around.path().join("said"), 100);
     assert!(
         said.contains("receiver had been deleted and was created again"),
         "{said}"

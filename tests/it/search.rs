@@ -7,7 +7,7 @@ use std::process::Command;
 use harness::behaviour::Behaviour;
 use harness::eventually::eventually;
 use harness::http;
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use serde_json::{Value, json};
 
 use crate::access::{BOOTSTRAP, call, guarded, key};
@@ -75,7 +75,7 @@ async fn an_id_alone_finds_its_event_only_for_a_key_that_may_see_it() {
         404
     );
 
-    let explained = Command::new(pushrail())
+    let explained = Command::new(pushrail_binary())
         .args(["events", "explain", &format!(" {event} "), "-o", "JSON"])
         .env(
             "PUSHRAIL_SERVER",

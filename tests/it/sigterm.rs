@@ -37,7 +37,13 @@ async fn what_is_in_flight_is_finished_and_recorded_before_the_process_ends() {
 
     world.cluster.node(node).process().signal(Signal::Term);
     world.receiver.release();
-    let status = world.cluster.node(node).process().end(SOON).await.unwrap();
+    let status = world
+        .cluster
+        .node(node)
+        .process()
+        .wait_for_exit(SOON)
+        .await
+        .unwrap();
     world.cluster.kill(node);
 
     assert_eq!(status.code(), Some(0), "{}", world.cluster.node(node).tail());
@@ -118,9 +124,15 @@ async fn what_hangs_keeps_its_neighbours_from_nothing_while_its_node_stops() {
 
     assert_eq!(taken.into_values().collect::<Vec<_>>(), [1]);
     let process = world.cluster.node(node).process();
-    assert!(process.ended().is_none(), "the attempt still hangs");
+    assert!(process.exit_status().is_none(), "the attempt still hangs");
     world.receiver.release();
-    let status = world.cluster.node(node).process().end(SOON).await.unwrap();
+    let status = world
+        .cluster
+        .node(node)
+        .process()
+        .wait_for_exit(SOON)
+        .await
+        .unwrap();
     world.cluster.kill(node);
     assert_eq!(status.code(), Some(0), "{}", world.cluster.node(node).tail());
     assert_eq!(world.receiver.count(&hanging.path), 1, "it was made once");
@@ -192,7 +204,7 @@ async fn nodes_stopped_all_at_once_under_load_end_soon_and_repeat_nothing() {
             .cluster
             .node(node)
             .process()
-            .end(Duration::from_secs(40))
+            .wait_for_exit(Duration::from_secs(40))
             .await;
         assert_eq!(ended.unwrap().code(), Some(0), "node {node}");
         world.cluster.kill(node);

@@ -8,8 +8,8 @@ use std::time::Instant;
 
 use harness::eventually::eventually;
 use harness::http::{Method, get, request, send};
-use harness::ports::Port;
-use harness::process::{Outlives, Process, Signal, pushrail, tail};
+use harness::ports::ReservedPort;
+use harness::process::{OnHarnessExit, Process, Signal, log_tail, pushrail_binary};
 use harness::receiver::Receiver;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -67,7 +67,7 @@ async fn an_empty_volume_becomes_a_protected_cluster_that_a_restart_reuses() {
         ["first-key", "credential-keys"].map(|name| volume.secret(name)),
         secrets
     );
-    let log = tail(&volume.log(), 10_000);
+    let log = log_tail(&volume.log(), 10_000);
     has(&log, "secrets/first-key");
     for secret in &secrets {
         assert!(!log.contains(secret.trim_start_matches("key-1:")), "{log}");
@@ -75,7 +75,7 @@ async fn an_empty_volume_becomes_a_protected_cluster_that_a_restart_reuses() {
 
     // Deleting the first key revokes it permanently.
     node.signal(Signal::Term);
-    assert!(node.end(SOON).await.unwrap().success());
+    assert!(node.wait_for_exit(SOON).await.unwrap().success());
     fs::remove_file(volume.path("secrets/first-key")).unwrap();
     let _node = volume.start_ready(&[FLAG]).await;
     assert!(!volume.path("secrets/first-key").exists());
@@ -89,7 +89,11 @@ async fn a_first_start_that_is_killed_keeps_its_key_and_is_continued() {
         // Poll without pausing, because each step of the first start takes only milliseconds.
         let until = Instant::now() + SOON;
         while !volume.path(file).exists() {
-            assert!(Instant::now() < until, "no {file}: {}", tail(&volume.log(), 20));
+            assert!(
+                Instant::now() < until,
+                "no {file}: {}",
+                log_tail(&volume.log(), 20)
+            );
             std::thread::yield_now();
         }
         node.kill();
@@ -223,9 +227,9 @@ async fn a_configuration_file_can_name_the_key_file_and_the_certificates_names()
 /// The data directory and the ports of one node. The data directory is `data` in `home`.
 struct Volume {
     home: PathBuf,
-    client: Port,
-    peer: Port,
-    http: Port,
+    client: ReservedPort,
+    peer: ReservedPort,
+    http: ReservedPort,
     _directory: Option<TempDir>,
 }
 
@@ -243,9 +247,9 @@ impl Volume {
     fn at(home: PathBuf, directory: Option<TempDir>) -> Self {
         Self {
             home,
-            client: Port::reserve(),
-            peer: Port::reserve(),
-            http: Port::reserve(),
+            client: ReservedPort::reserve(),
+            peer: ReservedPort::reserve(),
+            http: ReservedPort::reserve(),
             _directory: directory,
         }
     }
@@ -274,7 +278,7 @@ impl Volume {
             "--set=disk.reserve=16MiB".to_owned(),
         ];
         args.extend(flags.iter().map(|flag| (*flag).to_owned()));
-        Process::spawn(&pushrail(), &args, Outlives::Nothing, &self.log()).unwrap()
+        Process::spawn(&pushrail_binary(), &args, OnHarnessExit::Kill, &self.log()).unwrap()
     }
 
     async fn start_ready(&self, flags: &[&str]) -> Process {
@@ -287,7 +291,7 @@ impl Volume {
         eventually("the node is ready", SOON, || async {
             (announcements() > before)
                 .then_some(())
-                .ok_or_else(|| tail(&self.log(), 20))
+                .ok_or_else(|| log_tail(&self.log(), 20))
         })
         .await;
         node
@@ -296,8 +300,8 @@ impl Volume {
     /// Starts a node that must exit with this code, and returns its log.
     async fn rejects(&self, flags: &[&str], code: i32) -> String {
         fs::write(self.log(), "").unwrap();
-        let status = self.start(flags).end(SOON).await.unwrap();
-        let log = tail(&self.log(), 20);
+        let status = self.start(flags).wait_for_exit(SOON).await.unwrap();
+        let log = log_tail(&self.log(), 20);
         assert_eq!(status.code(), Some(code), "{log}");
         log
     }
@@ -305,7 +309,7 @@ impl Volume {
     /// Waits until the log contains this string, and returns the log.
     async fn logs(&self, message: &str) -> String {
         eventually(message, SOON, || async {
-            let log = tail(&self.log(), 1000);
+            let log = log_tail(&self.log(), 1000);
             if log.contains(message) { Ok(log) } else { Err(log) }
         })
         .await

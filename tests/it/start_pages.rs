@@ -10,8 +10,8 @@ use std::process::Command;
 
 use harness::eventually::eventually;
 use harness::http::post_json;
-use harness::ports::Port;
-use harness::process::{Outlives, Process, Signal, pushrail, tail};
+use harness::ports::ReservedPort;
+use harness::process::{OnHarnessExit, Process, Signal, log_tail, pushrail_binary};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -167,8 +167,12 @@ async fn the_readmes_first_event_is_delivered_and_explained() {
 
 /// Runs `command` on free ports, and calls the node with the key from the file that the README names.
 async fn start_a_single_node(shell: &Shell, command: &str) {
-    let ports = [Port::reserve(), Port::reserve(), Port::reserve()];
-    let [client, peer, http] = ports.each_ref().map(Port::address);
+    let ports = [
+        ReservedPort::reserve(),
+        ReservedPort::reserve(),
+        ReservedPort::reserve(),
+    ];
+    let [client, peer, http] = ports.each_ref().map(ReservedPort::address);
     shell.run(&format!(
         "export PUSHRAIL_LISTEN={client} PUSHRAIL_PEER_LISTEN={peer} PUSHRAIL_HTTP_LISTEN={http}"
     ));
@@ -240,7 +244,7 @@ impl Shell {
         for profile in ["target/debug", "target/release"] {
             let folder = directory.path().join(profile);
             fs::create_dir_all(&folder).unwrap();
-            symlink(pushrail(), folder.join("pushrail")).unwrap();
+            symlink(pushrail_binary(), folder.join("pushrail")).unwrap();
         }
         fs::write(directory.path().join("variables"), "").unwrap();
         Self { directory }
@@ -270,7 +274,7 @@ impl Shell {
         // `exec` keeps the process ID, so that signals reach the command.
         let script = r#"cd "$1"; . ./variables; export TMPDIR="$1"; eval "exec $2""#;
         let args = ["-ec", script, "bash", directory.as_str(), command].map(str::to_owned);
-        Process::spawn(Path::new("bash"), &args, Outlives::Nothing, log).unwrap()
+        Process::spawn(Path::new("bash"), &args, OnHarnessExit::Kill, log).unwrap()
     }
 
     /// Repeats a command until its stdout contains `expected`, and returns that output.
@@ -300,7 +304,7 @@ impl Sandbox {
         let log = shell.directory.path().join("sandbox.log");
         let process = shell.start(command, &log);
         let output = eventually("the sandbox starts", SOON, || async {
-            let output = tail(&log, 100);
+            let output = log_tail(&log, 100);
             if output.contains("Ctrl-C") {
                 Ok(output)
             } else {
@@ -341,8 +345,8 @@ impl Sandbox {
     /// Presses Ctrl-C.
     async fn stop(mut self) {
         self.process.signal(Signal::Int);
-        let status = self.process.end(SOON).await.unwrap();
-        assert!(status.success(), "{status}: {}", tail(&self.log, 50));
+        let status = self.process.wait_for_exit(SOON).await.unwrap();
+        assert!(status.success(), "{status}: {}", log_tail(&self.log, 50));
     }
 }
 

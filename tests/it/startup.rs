@@ -12,19 +12,19 @@ use std::time::{Duration, Instant};
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
 use harness::node::Node;
-use harness::ports::Port;
-use harness::process::{Outlives, Process, pushrail, tail};
+use harness::ports::ReservedPort;
+use harness::process::{OnHarnessExit, Process, log_tail, pushrail_binary};
 use pushrail_api::v1;
 use tonic::Code;
 
 use crate::world::SOON;
 
-/// Runs `pushrail` until it exits. If a node starts unexpectedly, `timeout` stops it and exits with 124.
+/// Runs `pushrail_binary` until it exits. If a node starts unexpectedly, `timeout` stops it and exits with 124.
 fn run(args: &[String], env: &[(&str, &str)]) -> Output {
     let mut command = Command::new("timeout");
     command
         .arg("20")
-        .arg(pushrail())
+        .arg(pushrail_binary())
         .args(args)
         .envs(env.iter().copied());
     command.output().unwrap()
@@ -140,10 +140,10 @@ async fn an_insecure_listener_that_is_asked_for_starts_and_says_so() {
     args.extend([String::from("--config"), file.display().to_string()]);
     let log = directory.path().join("insecure.log");
 
-    let mut process = Process::spawn(&pushrail(), &args, Outlives::Nothing, &log).unwrap();
+    let mut process = Process::spawn(&pushrail_binary(), &args, OnHarnessExit::Kill, &log).unwrap();
 
     eventually("it says that it is open", SOON, || async {
-        let said = tail(&log, 100);
+        let said = log_tail(&log, 100);
         if said.contains("insecure_listen") {
             Ok(())
         } else {
@@ -151,7 +151,7 @@ async fn an_insecure_listener_that_is_asked_for_starts_and_says_so() {
         }
     })
     .await;
-    assert!(process.ended().is_none(), "{}", tail(&log, 40));
+    assert!(process.exit_status().is_none(), "{}", log_tail(&log, 40));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -279,7 +279,7 @@ async fn a_cluster_is_not_formed_of_members_at_addresses_of_others() {
     swapped.members[1].client = third.client;
     swapped.members[2].client = second.client;
     let mut nowhere = right.clone();
-    let nobody = Port::reserve();
+    let nobody = ReservedPort::reserve();
     nowhere.members[2].http = nobody.address().to_string();
     let mut crossed = right.clone();
     crossed.members[0].client = right.members[0].http.clone();

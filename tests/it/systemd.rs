@@ -6,7 +6,7 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 
 use harness::http;
 use harness::node::Node;
-use harness::process::{Outlives, Process, Signal, pushrail};
+use harness::process::{OnHarnessExit, Process, Signal, pushrail_binary};
 
 use crate::world::SOON;
 
@@ -28,11 +28,11 @@ async fn a_node_without_a_cluster_says_that_it_is_ready_and_that_it_stops() {
         };
         let environment = [("NOTIFY_SOCKET".to_owned(), name)];
 
-        let mut process = Process::spawn_in(
+        let mut process = Process::spawn_with_env(
             &environment,
-            &pushrail(),
+            &pushrail_binary(),
             &node.args(),
-            Outlives::Nothing,
+            OnHarnessExit::Kill,
             &node.log(),
         )
         .unwrap();
@@ -41,6 +41,6 @@ async fn a_node_without_a_cluster_says_that_it_is_ready_and_that_it_stops() {
         assert_eq!(http::get(node.http_address(), "/healthz").await.unwrap().0, 200);
         process.signal(Signal::Term);
         assert_eq!(next(), b"STOPPING=1");
-        assert!(process.end(SOON).await.unwrap().success());
+        assert!(process.wait_for_exit(SOON).await.unwrap().success());
     }
 }

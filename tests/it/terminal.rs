@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 
 use harness::cluster::Cluster;
 use harness::eventually::eventually;
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use serde_json::Value;
 
 use crate::world::{SOON, World};
@@ -46,11 +46,11 @@ impl Terminal {
         }
     }
 
-    /// Runs a shell command, in which `pushrail` is the binary under test and reads the latest state.
+    /// Runs a shell command, in which `pushrail_binary` is the binary under test and reads the latest state.
     pub(crate) fn output(&self, line: &str) -> Output {
         let path = format!(
             "{}:{}",
-            pushrail().parent().unwrap().display(),
+            pushrail_binary().parent().unwrap().display(),
             std::env::var("PATH").unwrap()
         );
         let mut command = Command::new("bash");

@@ -10,7 +10,7 @@ use harness::behaviour::Behaviour;
 use harness::cluster::Shape;
 use harness::eventually::eventually;
 use harness::http;
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use harness::publishers::{Published, Publishers};
 use harness::tls::{Certificates, Secured, trust};
 use tempfile::TempDir;
@@ -28,7 +28,7 @@ fn certificates() -> (TempDir, Certificates) {
 
 /// Runs a command that must fail, and returns its error.
 fn refused(args: &[&str]) -> String {
-    let output = Command::new(pushrail()).args(args).output().unwrap();
+    let output = Command::new(pushrail_binary()).args(args).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(6), "{args:?}: {said}");
     said
@@ -63,7 +63,7 @@ async fn a_cluster_with_tls_delivers_and_refuses_all_who_do_not_belong() {
     // The caller's address is recorded, as it is without TLS.
     let server = format!("https://{client}");
     let authority = certificates.authority().display().to_string();
-    let listed = Command::new(pushrail())
+    let listed = Command::new(pushrail_binary())
         .args(["changes", "list", "--tenant", "acme", "-o", "json"])
         .args(["--server", &server, "--ca-file", &authority])
         .output()

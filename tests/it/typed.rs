@@ -5,7 +5,7 @@ use std::process::Command;
 
 use harness::audit::settled;
 use harness::behaviour::Behaviour;
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 
 use crate::world::{SOON, World};
 
@@ -25,7 +25,7 @@ impl Shell {
 
     /// Runs a command that must exit with this code, and returns its stdout and stderr.
     fn exits(&self, words: &[&str], code: i32) -> (String, String) {
-        let mut command = Command::new(pushrail());
+        let mut command = Command::new(pushrail_binary());
         command.args(words).current_dir(&self.home);
         command
             .env("PUSHRAIL_SERVER", &self.server)
@@ -159,7 +159,7 @@ async fn a_time_counts_with_its_date_and_what_tables_print_can_be_given_back() {
 fn quotes_from_an_environment_file_and_unknown_schemes_are_refused() {
     let home = tempfile::tempdir().unwrap();
     let refused = |words: &[&str], name: &str, value: &str, reason: &str| {
-        let mut command = Command::new(pushrail());
+        let mut command = Command::new(pushrail_binary());
         command.args(words).current_dir(home.path()).env(name, value);
         let output = command.output().unwrap();
         let said = String::from_utf8_lossy(&output.stderr);

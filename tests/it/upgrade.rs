@@ -6,7 +6,7 @@ use harness::behaviour::Behaviour;
 use harness::cluster::{Shape, node_of};
 use harness::eventually::eventually;
 use harness::load::{Load, Plan};
-use harness::process::pushrail;
+use harness::process::pushrail_binary;
 use harness::released::{NEWEST_RELEASE, data_format, program};
 use pushrail_api::v1::ClusterStatusResponse;
 use tonic::Code;
@@ -39,7 +39,7 @@ mod mixed_versions {
         load.reaches(200, SOON).await;
 
         // During the upgrade, the data stays in the format that the old version reads.
-        restart_with(&mut world, &load, &pushrail(), &[1]).await;
+        restart_with(&mut world, &load, &pushrail_binary(), &[1]).await;
         let held = world.cluster.api(1).raise_format().await.unwrap_err();
         assert_eq!(held.code(), Code::FailedPrecondition, "{held}");
         assert!(
@@ -47,13 +47,13 @@ mod mixed_versions {
             "{held}"
         );
         assert!(!held.message().contains("node 1"), "{held}");
-        restart_with(&mut world, &load, &pushrail(), &[2, 3]).await;
+        restart_with(&mut world, &load, &pushrail_binary(), &[2, 3]).await;
         let refused = world.api().create_tenant("cus_9s6XKzk").await.unwrap_err();
         assert_eq!(refused.code(), Code::FailedPrecondition, "{refused}");
 
         // An operator rolls back, and then upgrades again.
         restart_with(&mut world, &load, &old, &[1, 2, 3]).await;
-        restart_with(&mut world, &load, &pushrail(), &[3, 2, 1]).await;
+        restart_with(&mut world, &load, &pushrail_binary(), &[3, 2, 1]).await;
 
         let status = world.api().status().await.unwrap();
         assert_eq!(status.format, 1);
@@ -106,14 +106,14 @@ mod mixed_versions {
 
         // The old release does not report its version. An upgraded node shows its own version, whichever node is the
         // leader.
-        restart_with(&mut world, &load, &pushrail(), &[1]).await;
+        restart_with(&mut world, &load, &pushrail_binary(), &[1]).await;
         assert_eq!(
             versions(&world.cluster.api(1).status().await.unwrap()),
             [VERSION, "", ""]
         );
-        restart_with(&mut world, &load, &pushrail(), &[2, 3]).await;
+        restart_with(&mut world, &load, &pushrail_binary(), &[2, 3]).await;
         restart_with(&mut world, &load, &old, &[1, 2, 3]).await;
-        restart_with(&mut world, &load, &pushrail(), &[3, 2, 1]).await;
+        restart_with(&mut world, &load, &pushrail_binary(), &[3, 2, 1]).await;
 
         let status = world.api().status().await.unwrap();
         assert_eq!((status.format, versions(&status)), (2, vec![VERSION; 3]));
@@ -141,9 +141,9 @@ mod mixed_versions {
         let load = Load::start(world.cluster.apis(), plan);
         load.reaches(200, SOON).await;
 
-        restart_with(&mut world, &load, &pushrail(), &[1]).await;
+        restart_with(&mut world, &load, &pushrail_binary(), &[1]).await;
         wait_for_versions(&world, [VERSION, RELEASED_VERSION, RELEASED_VERSION]).await;
-        restart_with(&mut world, &load, &pushrail(), &[2, 3]).await;
+        restart_with(&mut world, &load, &pushrail_binary(), &[2, 3]).await;
         wait_for_versions(&world, [VERSION; 3]).await;
         // Both versions have the same data format, so even a finished upgrade can be rolled back.
         assert_eq!(
@@ -182,12 +182,18 @@ async fn refuses_its_directory(world: &mut World, old: &Path) {
     world.cluster.node(refusing).terminate(SOON).await;
     world.cluster.node(refusing).run_with(old);
     world.cluster.restart(refusing);
-    let ended = world.cluster.node(refusing).process().end(SOON).await.unwrap();
+    let ended = world
+        .cluster
+        .node(refusing)
+        .process()
+        .wait_for_exit(SOON)
+        .await
+        .unwrap();
     assert!(!ended.success());
     let said = world.cluster.node(refusing).tail();
     assert!(said.contains("written by a later version"), "{said}");
     world.cluster.kill(refusing);
-    world.cluster.node(refusing).run_with(&pushrail());
+    world.cluster.node(refusing).run_with(&pushrail_binary());
     world.cluster.restart(refusing);
     world.cluster.ready().await;
 }

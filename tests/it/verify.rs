@@ -50,7 +50,7 @@ async fn nodes_agree_under_load_and_the_schedule_stops_one_that_differs() {
     // The node exits when the comparison shows that its state differs. After a restart, it rejects its data directory
     // and exits again.
     for _ in 0..2 {
-        let ended = world.cluster.node(3).process().end(SOON).await.unwrap();
+        let ended = world.cluster.node(3).process().wait_for_exit(SOON).await.unwrap();
         assert_eq!(ended.code(), Some(65));
         has(&world.cluster.node(3).tail(), "differs from that of a majority");
         has(
@@ -76,7 +76,13 @@ async fn the_command_names_the_node_that_differs() {
     );
 
     assert_eq!(
-        cluster.node(2).process().end(SOON).await.unwrap().code(),
+        cluster
+            .node(2)
+            .process()
+            .wait_for_exit(SOON)
+            .await
+            .unwrap()
+            .code(),
         Some(65)
     );
     has(

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
-use crate::chance::Chance;
-use crate::cluster::Target;
-use crate::faults::{Broken, Fault, Struck, broken, hold};
-use crate::world::World;
+use crate::cluster::FaultTarget;
+use crate::context::RunContext;
+use crate::faults::{Fault, FaultError, TargetNodes, machine_error, sleep_random};
+use crate::rng::SeededRng;
 
 /// The possible jumps in seconds, with their descriptions.
 const JUMPS: [(u64, &str); 5] = [
@@ -19,39 +19,44 @@ const JUMPS: [(u64, &str); 5] = [
 ];
 
 /// Sets one node's wall clock to a wrong time, and later corrects it.
-pub(super) struct Clock;
+pub(super) struct ClockFault;
 
 #[async_trait]
-impl Fault for Clock {
+impl Fault for ClockFault {
     fn name(&self) -> &'static str {
         "clock"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "moves one node's wall clock forward or back by between 3 seconds and a year, and then corrects it"
     }
 
-    async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
-        let Some(struck) = Struck::choose(world, chance, &[Target::Leader, Target::Follower]).await else {
+    async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
+        let Some(targeted) =
+            TargetNodes::choose(context, rng, &[FaultTarget::Leader, FaultTarget::Follower]).await
+        else {
             return Ok(());
         };
-        let (seconds, words) = chance.pick(&JUMPS).unwrap_or_default();
-        let by = Duration::from_secs(seconds);
-        let (ahead, behind, way) = if chance.one_in(2) {
-            (by, Duration::ZERO, "ahead")
+        let (seconds, description) = rng.pick(&JUMPS).unwrap_or_default();
+        let offset = Duration::from_secs(seconds);
+        let (ahead, behind, direction) = if rng.one_in(2) {
+            (offset, Duration::ZERO, "ahead")
         } else {
-            (Duration::ZERO, by, "behind")
+            (Duration::ZERO, offset, "behind")
         };
-        let text = format!("the clock of {} is {words} {way}", struck.named());
-        let _under_way = world.begin_fault(self.name(), text);
-        for node in &struck.nodes {
-            node.shim().set_clock(ahead, behind).map_err(broken)?;
+        let text = format!(
+            "the clock of {} is {description} {direction}",
+            targeted.describe_ids_first()
+        );
+        let _under_way = context.begin_fault(self.name(), text);
+        for node in &targeted.nodes {
+            node.shim().set_clock(ahead, behind).map_err(machine_error)?;
         }
-        hold(chance, 3_000, 8_000).await;
-        for node in &struck.nodes {
+        sleep_random(rng, 3_000, 8_000).await;
+        for node in &targeted.nodes {
             node.shim()
                 .set_clock(Duration::ZERO, Duration::ZERO)
-                .map_err(broken)?;
+                .map_err(machine_error)?;
         }
         Ok(())
     }

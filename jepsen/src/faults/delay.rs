@@ -4,39 +4,39 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
-use crate::chance::Chance;
-use crate::faults::{Broken, Fault, hold};
-use crate::world::World;
+use crate::context::RunContext;
+use crate::faults::{Fault, FaultError, sleep_random};
+use crate::rng::SeededRng;
 
 /// Slows down every link by a random delay.
-pub(super) struct Delay;
+pub(super) struct DelayFault;
 
 #[async_trait]
-impl Fault for Delay {
+impl Fault for DelayFault {
     fn name(&self) -> &'static str {
         "delay"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "adds a different random delay to each link between nodes"
     }
 
-    async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
-        let Ok(_links) = world.links.try_lock() else {
+    async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
+        let Ok(_links) = context.links.try_lock() else {
             return Ok(());
         };
-        let longest = chance.between(Duration::from_millis(20), Duration::from_millis(200));
+        let longest = rng.duration_between(Duration::from_millis(20), Duration::from_millis(200));
         let text = format!("every link is delayed by up to {} ms", longest.as_millis());
-        let _under_way = world.begin_fault(self.name(), text);
-        let ids = world.cluster.ids();
+        let _under_way = context.begin_fault(self.name(), text);
+        let ids = context.cluster.ids();
         for from in &ids {
             for to in ids.iter().filter(|to| *to != from) {
-                let by = chance.between(Duration::from_millis(1), longest);
-                world.cluster.network().slow(*from, *to, by);
+                let delay = rng.duration_between(Duration::from_millis(1), longest);
+                context.cluster.network().delay_link(*from, *to, delay);
             }
         }
-        hold(chance, 3_000, 7_000).await;
-        world.cluster.network().heal();
+        sleep_random(rng, 3_000, 7_000).await;
+        context.cluster.network().heal();
         Ok(())
     }
 }

@@ -5,62 +5,63 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
-use crate::chance::Chance;
-use crate::cluster::Target;
-use crate::faults::{Broken, Fault, Struck, broken, hold};
-use crate::world::World;
+use crate::cluster::FaultTarget;
+use crate::context::RunContext;
+use crate::faults::{Fault, FaultError, TargetNodes, machine_error, sleep_random};
+use crate::rng::SeededRng;
 
 /// The exit code of a node whose disk has failed.
-const DISK_FAILED: i32 = 74;
+const EXIT_DISK_FAILED: i32 = 74;
 /// The time within which a node must exit after its disk has failed.
-const ENDS_WITHIN: Duration = Duration::from_secs(20);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Simulates a full disk or failing fsyncs.
-pub(super) struct Disk;
+pub(super) struct DiskFault;
 
 #[async_trait]
-impl Fault for Disk {
+impl Fault for DiskFault {
     fn name(&self) -> &'static str {
         "disk"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "makes one node's fsync calls fail, or makes its disk appear full; the node must then exit"
     }
 
-    async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
-        let Some(mut struck) = Struck::choose(world, chance, &[Target::Leader, Target::Follower]).await
+    async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
+        let Some(mut targeted) =
+            TargetNodes::choose(context, rng, &[FaultTarget::Leader, FaultTarget::Follower]).await
         else {
             return Ok(());
         };
-        let full = chance.one_in(2);
-        let what = if full {
+        let full = rng.one_in(2);
+        let description = if full {
             "has a full disk"
         } else {
             "cannot sync its disk"
         };
-        let text = format!("{} {what}", struck.named());
-        let mut under_way = world.begin_fault(self.name(), text);
-        for node in &mut struck.nodes {
+        let text = format!("{} {description}", targeted.describe_ids_first());
+        let mut active_fault = context.begin_fault(self.name(), text);
+        for node in &mut targeted.nodes {
             if full {
-                node.shim().fill_disk(true).map_err(broken)?;
+                node.shim().fill_disk(true).map_err(machine_error)?;
             } else {
-                node.shim().fail_syncs(true).map_err(broken)?;
+                node.shim().fail_syncs(true).map_err(machine_error)?;
             }
-            if !node.ends_with(&[DISK_FAILED], ENDS_WITHIN).await {
-                let unmet = format!(
-                    "node {} did not exit with code {DISK_FAILED} after its disk failed",
+            if !node.wait_for_exit_code(&[EXIT_DISK_FAILED], EXIT_TIMEOUT).await {
+                let violation = format!(
+                    "node {} did not exit with code {EXIT_DISK_FAILED} after its disk failed",
                     node.id()
                 );
-                under_way.fault.unmet = Some(unmet);
+                active_fault.fault.unmet = Some(violation);
                 node.kill();
             }
-            node.shim().fill_disk(false).map_err(broken)?;
-            node.shim().fail_syncs(false).map_err(broken)?;
+            node.shim().fill_disk(false).map_err(machine_error)?;
+            node.shim().fail_syncs(false).map_err(machine_error)?;
         }
-        hold(chance, 0, 2_000).await;
-        for node in &mut struck.nodes {
-            node.start().map_err(broken)?;
+        sleep_random(rng, 0, 2_000).await;
+        for node in &mut targeted.nodes {
+            node.start().map_err(machine_error)?;
         }
         Ok(())
     }

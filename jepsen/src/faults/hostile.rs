@@ -11,53 +11,56 @@ use pushrail_api::{Client, ClientError, v1};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::chance::Chance;
-use crate::faults::{Broken, Fault, hold};
+use crate::context::RunContext;
+use crate::faults::{Fault, FaultError, sleep_random};
 use crate::hostile::callers;
-use crate::hostile::servers::{Behavior, Server};
-use crate::world::World;
+use crate::hostile::servers::{HostileServer, ServerBehavior};
+use crate::rng::SeededRng;
 
 /// The tenant that owns the destinations of the hostile servers. The checks ignore this tenant's events.
 const TENANT: &str = "mallory";
 /// How many stalled connections of each kind are opened to each port.
-const STALLED: usize = 5;
+const STALLED_CONNECTIONS: usize = 5;
 /// The timeout for each step of this fault. A step could otherwise hang on a node that another fault has suspended.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs hostile clients and servers.
-pub(super) struct Hostile;
+pub(super) struct HostileFault;
 
 #[async_trait]
-impl Fault for Hostile {
+impl Fault for HostileFault {
     fn name(&self) -> &'static str {
         "hostile"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "runs clients that stall or send huge requests, and servers that try to crash Pushrail's destination \
          drivers"
     }
 
-    async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
+    async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
         // Skip this fault if the nodes run two versions of Pushrail, because the older release may not survive it.
-        if world.cluster.programs().len() > 1 {
+        if context.cluster.programs().len() > 1 {
             return Ok(());
         }
-        let client = world.cluster.everyone().map_err(Broken::Machine)?;
-        let servers = join_all(Behavior::HOSTILE.map(Server::start)).await;
-        let servers: io::Result<Vec<Server>> = servers.into_iter().collect();
-        let servers = servers.map_err(|error| Broken::Machine(format!("start a hostile server: {error}")))?;
-        let _under_way = world.begin_fault(
+        let client = context.cluster.cluster_client().map_err(FaultError::Machine)?;
+        let servers = join_all(ServerBehavior::HOSTILE.map(HostileServer::start)).await;
+        let servers: io::Result<Vec<HostileServer>> = servers.into_iter().collect();
+        let servers =
+            servers.map_err(|error| FaultError::Machine(format!("start a hostile server: {error}")))?;
+        let _under_way = context.begin_fault(
             self.name(),
             "hostile clients connect to all ports, and events are sent to 4 hostile servers",
         );
         // Ignore errors, which are expected because other faults run at the same time. The checks at the end of the run
         // detect any harm.
-        timeout(STEP_TIMEOUT, deliver_to(&client, &servers)).await.ok();
-        let nodes = world.cluster.ids().into_iter();
-        let nodes = nodes.filter_map(|id| world.cluster.addresses(id));
-        let _stalled = join_all(nodes.map(|node| timeout(STEP_TIMEOUT, call(node)))).await;
-        hold(chance, 3_000, 6_000).await;
+        timeout(STEP_TIMEOUT, deliver_to_servers(&client, &servers))
+            .await
+            .ok();
+        let nodes = context.cluster.ids().into_iter();
+        let nodes = nodes.filter_map(|id| context.cluster.addresses(id));
+        let _stalled = join_all(nodes.map(|node| timeout(STEP_TIMEOUT, send_hostile_requests(node)))).await;
+        sleep_random(rng, 3_000, 6_000).await;
         let deletions = servers.iter().map(|server| {
             let request = v1::DeleteDestinationRequest {
                 tenant: TENANT.to_owned(),
@@ -71,11 +74,11 @@ impl Fault for Hostile {
     }
 }
 
-fn destination_id(server: &Server) -> String {
+fn destination_id(server: &HostileServer) -> String {
     format!("port-{}", server.address().port())
 }
 
-async fn deliver_to(client: &Client, servers: &[Server]) -> Result<(), ClientError> {
+async fn deliver_to_servers(client: &Client, servers: &[HostileServer]) -> Result<(), ClientError> {
     let tenant = || TENANT.to_owned();
     let request = v1::CreateTenantRequest {
         tenant: tenant(),
@@ -84,7 +87,7 @@ async fn deliver_to(client: &Client, servers: &[Server]) -> Result<(), ClientErr
     // Ignore an error, because the tenant already exists if this fault has run before.
     client.create_tenant(request).await.ok();
     for server in servers {
-        let (kind, settings, credential) = server.destination("");
+        let (kind, settings, credential) = server.destination_config("");
         let request = v1::CreateDestinationRequest {
             tenant: tenant(),
             destination: destination_id(server),
@@ -112,22 +115,22 @@ async fn deliver_to(client: &Client, servers: &[Server]) -> Result<(), ClientErr
 }
 
 /// Sends stalled and expensive requests to a node. Returns the connections, which stay open until they are dropped.
-async fn call(node: v1::MemberAddresses) -> Vec<TcpStream> {
+async fn send_hostile_requests(node: v1::MemberAddresses) -> Vec<TcpStream> {
     let ports = [node.http, node.client, node.peer];
     let ports: Vec<SocketAddr> = ports.iter().filter_map(|address| address.parse().ok()).collect();
     let mut open = Vec::new();
     for (address, bytes) in ports
         .iter()
-        .flat_map(|port| callers::unfinished().map(|bytes| (*port, bytes)))
+        .flat_map(|port| callers::partial_requests().map(|bytes| (*port, bytes)))
     {
-        for _ in 0..STALLED {
-            open.extend(callers::send(address, &bytes).await);
+        for _ in 0..STALLED_CONNECTIONS {
+            open.extend(callers::connect_and_send(address, &bytes).await);
         }
     }
     if let Some(http) = ports.first() {
-        let half_body = callers::request("POST /v1/events:publish", "", 8_000_000, b"{");
-        for bytes in callers::expensive(TENANT).iter().chain([&half_body]) {
-            open.extend(callers::send(*http, bytes).await);
+        let half_body = callers::raw_request("POST /v1/events:publish", "", 8_000_000, b"{");
+        for bytes in callers::expensive_requests(TENANT).iter().chain([&half_body]) {
+            open.extend(callers::connect_and_send(*http, bytes).await);
         }
     }
     open

@@ -2,35 +2,35 @@
 
 use async_trait::async_trait;
 
-use crate::chance::Chance;
-use crate::cluster::Target;
-use crate::faults::{Broken, Fault, Struck, broken, hold};
-use crate::world::World;
+use crate::cluster::FaultTarget;
+use crate::context::RunContext;
+use crate::faults::{Fault, FaultError, TargetNodes, machine_error, sleep_random};
+use crate::rng::SeededRng;
 
 /// Sends SIGKILL to nodes and restarts them later.
-pub(super) struct Kill;
+pub(super) struct KillFault;
 
 #[async_trait]
-impl Fault for Kill {
+impl Fault for KillFault {
     fn name(&self) -> &'static str {
         "kill"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "sends SIGKILL to the leader, a follower, a majority or all nodes"
     }
 
-    async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
-        let Some(mut struck) = Struck::choose(world, chance, &Target::ALL).await else {
+    async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
+        let Some(mut targeted) = TargetNodes::choose(context, rng, &FaultTarget::ALL).await else {
             return Ok(());
         };
-        let _under_way = world.begin_fault(self.name(), struck.who());
-        for node in &mut struck.nodes {
+        let _under_way = context.begin_fault(self.name(), targeted.describe_role_first());
+        for node in &mut targeted.nodes {
             node.kill();
         }
-        hold(chance, 100, 5_000).await;
-        for node in &mut struck.nodes {
-            node.start().map_err(broken)?;
+        sleep_random(rng, 100, 5_000).await;
+        for node in &mut targeted.nodes {
+            node.start().map_err(machine_error)?;
         }
         Ok(())
     }

@@ -3,46 +3,54 @@
 
 use async_trait::async_trait;
 
-use crate::chance::Chance;
-use crate::cluster::Target;
-use crate::faults::{Broken, Fault, Struck, broken, hold};
-use crate::world::World;
+use crate::cluster::FaultTarget;
+use crate::context::RunContext;
+use crate::faults::{Fault, FaultError, TargetNodes, machine_error, sleep_random};
+use crate::rng::SeededRng;
 
 /// Cuts the power of one node, or of all nodes at once.
-pub(super) struct Power;
+pub(super) struct PowerFault;
 
 #[async_trait]
-impl Fault for Power {
+impl Fault for PowerFault {
     fn name(&self) -> &'static str {
         "power"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "simulates a power failure of one node or all nodes, which loses unsynced data"
     }
 
-    async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
-        let targets = [Target::Leader, Target::Follower, Target::All, Target::All];
-        let Some(mut struck) = Struck::choose(world, chance, &targets).await else {
+    async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
+        let targets = [
+            FaultTarget::Leader,
+            FaultTarget::Follower,
+            FaultTarget::All,
+            FaultTarget::All,
+        ];
+        let Some(mut targeted) = TargetNodes::choose(context, rng, &targets).await else {
             return Ok(());
         };
-        let text = struck.who();
-        let mut under_way = world.begin_fault(self.name(), text);
+        let text = targeted.describe_role_first();
+        let mut active_fault = context.begin_fault(self.name(), text);
         // Order: kill all target nodes before discarding any unsynced data, so that they lose power at the same time.
-        for node in &mut struck.nodes {
+        for node in &mut targeted.nodes {
             node.kill();
         }
         let (mut files, mut bytes) = (0, 0);
-        for node in &struck.nodes {
-            let cut = node.shim().cut_power(&node.data(), chance).map_err(broken)?;
+        for node in &targeted.nodes {
+            let cut = node
+                .shim()
+                .cut_power(&node.data_dir(), rng)
+                .map_err(machine_error)?;
             files += cut.files;
             bytes += cut.bytes;
         }
         let lost = format!("; {bytes} unsynced bytes in {files} files were lost");
-        under_way.fault.text.push_str(&lost);
-        hold(chance, 0, 3_000).await;
-        for node in &mut struck.nodes {
-            node.start().map_err(broken)?;
+        active_fault.fault.text.push_str(&lost);
+        sleep_random(rng, 0, 3_000).await;
+        for node in &mut targeted.nodes {
+            node.start().map_err(machine_error)?;
         }
         Ok(())
     }

@@ -2,42 +2,44 @@
 
 use async_trait::async_trait;
 
-use crate::chance::Chance;
-use crate::faults::{Broken, Fault, hold};
-use crate::plan::PLACES;
-use crate::receiver::Mood;
-use crate::world::World;
+use crate::context::RunContext;
+use crate::faults::{Fault, FaultError, sleep_random};
+use crate::plan::DESTINATIONS;
+use crate::receiver::FailureMode;
+use crate::rng::SeededRng;
 
 /// Makes the receivers of one destination, or of all destinations, misbehave.
-pub(super) struct Receivers;
+pub(super) struct ReceiverFault;
 
 #[async_trait]
-impl Fault for Receivers {
+impl Fault for ReceiverFault {
     fn name(&self) -> &'static str {
         "receivers"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "makes the receivers of one or all destinations respond with 503, hang, or drop connections"
     }
 
-    async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
-        let moods = [
-            (Mood::Fails, "respond with 503"),
-            (Mood::Hangs, "hang"),
-            (Mood::BreaksOff, "drop connections"),
+    async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
+        let modes = [
+            (FailureMode::Fails, "respond with 503"),
+            (FailureMode::Hangs, "hang"),
+            (FailureMode::Disconnects, "drop connections"),
         ];
-        let (mood, words) = chance.pick(&moods).unwrap_or_default();
-        let place = chance.pick(&PLACES).filter(|_| !chance.one_in(4));
-        let destination = place.map(|place| place.destination);
-        let whose = destination.map_or_else(
+        let (mode, description) = rng.pick(&modes).unwrap_or_default();
+        let spec = rng.pick(&DESTINATIONS).filter(|_| !rng.one_in(4));
+        let destination = spec.map(|spec| spec.destination);
+        let subject = destination.map_or_else(
             || "all receivers".to_owned(),
             |name| format!("the receivers of {name}"),
         );
-        let _under_way = world.begin_fault(self.name(), format!("{whose} {words}"));
-        world.receiver.set_mood(destination, mood);
-        hold(chance, 2_000, 6_000).await;
-        world.receiver.set_mood(destination, Mood::Usual);
+        let _under_way = context.begin_fault(self.name(), format!("{subject} {description}"));
+        context.receiver.set_failure_mode(destination, mode);
+        sleep_random(rng, 2_000, 6_000).await;
+        context
+            .receiver
+            .set_failure_mode(destination, FailureMode::Healthy);
         Ok(())
     }
 }

@@ -2,37 +2,38 @@
 
 use async_trait::async_trait;
 
-use crate::chance::Chance;
-use crate::cluster::Target;
-use crate::faults::{Broken, Fault, STOPS_WITHIN, Struck, broken, hold};
-use crate::world::World;
+use crate::cluster::FaultTarget;
+use crate::context::RunContext;
+use crate::faults::{Fault, FaultError, STOP_TIMEOUT, TargetNodes, machine_error, sleep_random};
+use crate::rng::SeededRng;
 
 /// Sends SIGTERM to a node and starts it again.
-pub(super) struct Restart;
+pub(super) struct RestartFault;
 
 #[async_trait]
-impl Fault for Restart {
+impl Fault for RestartFault {
     fn name(&self) -> &'static str {
         "restart"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "restarts a node gracefully; with --other-binary, the node may switch versions"
     }
 
-    async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
-        let Some(mut struck) = Struck::choose(world, chance, &[Target::Leader, Target::Follower]).await
+    async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
+        let Some(mut targeted) =
+            TargetNodes::choose(context, rng, &[FaultTarget::Leader, FaultTarget::Follower]).await
         else {
             return Ok(());
         };
-        let _under_way = world.begin_fault(self.name(), struck.who());
-        for node in &mut struck.nodes {
-            node.terminate(STOPS_WITHIN).await;
-            if let Some(program) = chance.pick(world.cluster.programs()) {
+        let _under_way = context.begin_fault(self.name(), targeted.describe_role_first());
+        for node in &mut targeted.nodes {
+            node.terminate(STOP_TIMEOUT).await;
+            if let Some(program) = rng.pick(context.cluster.programs()) {
                 node.set_program(&program);
             }
-            hold(chance, 0, 1_000).await;
-            node.start().map_err(broken)?;
+            sleep_random(rng, 0, 1_000).await;
+            node.start().map_err(machine_error)?;
         }
         Ok(())
     }

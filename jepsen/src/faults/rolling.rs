@@ -5,66 +5,67 @@ use std::time::Duration;
 use async_trait::async_trait;
 use pushrail_api::{Client, v1};
 
-use crate::chance::Chance;
+use crate::context::RunContext;
 use crate::eventually::poll;
-use crate::faults::{Broken, Fault, STOPS_WITHIN, broken, level, names};
-use crate::world::World;
+use crate::faults::{Fault, FaultError, STOP_TIMEOUT, format_node_ids, machine_error, wait_until_caught_up};
+use crate::rng::SeededRng;
 
 /// The timeout for a node to hand over its shards, which allows for a slow machine.
-const DRAINED_WITHIN: Duration = Duration::from_secs(120);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Restarts all nodes, one by one.
-pub(super) struct Rolling;
+pub(super) struct RollingRestartFault;
 
 #[async_trait]
-impl Fault for Rolling {
+impl Fault for RollingRestartFault {
     fn name(&self) -> &'static str {
         "rolling"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "restarts all nodes one by one, sometimes draining them first; with --other-binary, they may switch versions"
     }
 
-    fn is_alone(&self) -> bool {
+    fn is_exclusive(&self) -> bool {
         true
     }
 
-    async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
-        let cluster = &world.cluster;
-        level(world).await?;
-        let ids = chance.shuffled(cluster.ids());
+    async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
+        let cluster = &context.cluster;
+        wait_until_caught_up(context).await?;
+        let ids = rng.shuffle(cluster.ids());
         // Drain nodes only if they all run the same binary, because an older version may not support draining.
-        let drains = cluster.programs().len() == 1 && chance.one_in(2);
-        let how = if drains { ", each drained first" } else { "" };
-        let _under_way = world.begin_fault(self.name(), format!("{} in turn{how}", names(&ids)));
+        let drains = cluster.programs().len() == 1 && rng.one_in(2);
+        let suffix = if drains { ", each drained first" } else { "" };
+        let _under_way =
+            context.begin_fault(self.name(), format!("{} in turn{suffix}", format_node_ids(&ids)));
         for id in ids {
             if drains && let Some(client) = cluster.client(id) {
-                drain(&client, id).await?;
+                drain_node(&client, id).await?;
             }
-            for mut node in cluster.claim(&[id]).unwrap_or_default() {
-                node.terminate(STOPS_WITHIN).await;
-                if let Some(program) = chance.pick(cluster.programs()) {
+            for mut node in cluster.try_lock_nodes(&[id]).unwrap_or_default() {
+                node.terminate(STOP_TIMEOUT).await;
+                if let Some(program) = rng.pick(cluster.programs()) {
                     node.set_program(&program);
                 }
-                node.start().map_err(broken)?;
+                node.start().map_err(machine_error)?;
             }
-            level(world).await?;
+            wait_until_caught_up(context).await?;
         }
         Ok(())
     }
 }
 
-async fn drain(client: &Client, node: u64) -> Result<(), Broken> {
-    let drained = poll(DRAINED_WITHIN, || async {
-        let answer = client.drain_node(v1::DrainNodeRequest { node }).await;
-        let answer = answer.map_err(|error| error.to_string())?;
-        answer.done.then_some(()).ok_or(answer.waits_for)
+async fn drain_node(client: &Client, node: u64) -> Result<(), FaultError> {
+    let drained = poll(DRAIN_TIMEOUT, || async {
+        let response = client.drain_node(v1::DrainNodeRequest { node }).await;
+        let response = response.map_err(|error| error.to_string())?;
+        response.done.then_some(()).ok_or(response.waits_for)
     });
-    let late = |saw| {
-        Broken::Late(format!(
-            "node {node} was not drained within {DRAINED_WITHIN:?}: {saw}"
+    let timeout_error = |last_error| {
+        FaultError::TimedOut(format!(
+            "node {node} was not drained within {DRAIN_TIMEOUT:?}: {last_error}"
         ))
     };
-    drained.await.map_err(late)
+    drained.await.map_err(timeout_error)
 }

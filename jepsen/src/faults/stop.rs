@@ -2,36 +2,38 @@
 
 use async_trait::async_trait;
 
-use crate::chance::Chance;
-use crate::cluster::Target;
-use crate::faults::{Broken, Fault, Struck, hold};
-use crate::world::World;
+use crate::cluster::FaultTarget;
+use crate::context::RunContext;
+use crate::faults::{Fault, FaultError, TargetNodes, sleep_random};
+use crate::rng::SeededRng;
 
 /// Sends SIGSTOP to nodes, and SIGCONT later.
-pub(super) struct Stop;
+pub(super) struct SuspendFault;
 
 #[async_trait]
-impl Fault for Stop {
+impl Fault for SuspendFault {
     fn name(&self) -> &'static str {
         "stop"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "sends SIGSTOP to the leader, a follower, a majority or all nodes, and SIGCONT later"
     }
 
-    async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
-        let Some(struck) = Struck::choose(world, chance, &Target::ALL).await else {
+    async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
+        let Some(targeted) = TargetNodes::choose(context, rng, &FaultTarget::ALL).await else {
             return Ok(());
         };
-        let text = struck.who();
-        let _under_way = world.begin_fault(self.name(), text).stops(&struck.ids);
-        for node in &struck.nodes {
-            node.stop();
+        let text = targeted.describe_role_first();
+        let _under_way = context
+            .begin_fault(self.name(), text)
+            .with_suspended_nodes(&targeted.ids);
+        for node in &targeted.nodes {
+            node.suspend();
         }
-        hold(chance, 500, 6_000).await;
-        for node in &struck.nodes {
-            node.go_on();
+        sleep_random(rng, 500, 6_000).await;
+        for node in &targeted.nodes {
+            node.resume();
         }
         Ok(())
     }

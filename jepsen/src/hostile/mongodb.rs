@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
-use crate::hostile::servers::{Behavior, Counts, DEPTH};
+use crate::hostile::servers::{DEPTH, RequestCounts, ServerBehavior};
 
 const OP_MSG: u32 = 2013;
 /// The offset of the command name in a request, counted from the end of the length field. The name follows the IDs, the
@@ -19,8 +19,8 @@ const ARRAY: u8 = 4;
 
 pub(super) async fn serve(
     mut stream: TcpStream,
-    mut behavior: watch::Receiver<Behavior>,
-    counts: &Counts,
+    mut behavior: watch::Receiver<ServerBehavior>,
+    counts: &RequestCounts,
 ) -> io::Result<()> {
     let own_address = stream.local_addr()?.to_string();
     loop {
@@ -29,25 +29,25 @@ pub(super) async fn serve(
         let command = request
             .get(COMMAND_NAME_OFFSET..)
             .ok_or(io::ErrorKind::InvalidData)?;
-        let mut fields = vec![integer("ok", 1)];
+        let mut fields = vec![encode_int32("ok", 1)];
         if command.starts_with(b"insert\0") {
             counts.inserts.fetch_add(1, Ordering::Relaxed);
             let decided = behavior
-                .wait_for(|behavior| *behavior != Behavior::MongoWaiting)
+                .wait_for(|behavior| *behavior != ServerBehavior::MongoWaiting)
                 .await;
-            if *decided.map_err(io::Error::other)? == Behavior::MongoNested {
-                fields.push(element(DOCUMENT, "nested", &nested()));
+            if *decided.map_err(io::Error::other)? == ServerBehavior::MongoNested {
+                fields.push(encode_element(DOCUMENT, "nested", &deeply_nested_document()));
             }
         } else {
-            fields.extend(hello());
-            if let Behavior::MongoMembers(others) = &*behavior.borrow() {
+            fields.extend(hello_fields());
+            if let ServerBehavior::MongoMembers(others) = &*behavior.borrow() {
                 let hosts = std::iter::once(&own_address).chain(others).enumerate();
                 let hosts: Vec<_> = hosts
-                    .map(|(index, host)| string(&index.to_string(), host))
+                    .map(|(index, host)| encode_string(&index.to_string(), host))
                     .collect();
                 fields.extend([
-                    string("setName", "rs"),
-                    element(ARRAY, "hosts", &document(&hosts)),
+                    encode_string("setName", "rs"),
+                    encode_element(ARRAY, "hosts", &encode_document(&hosts)),
                 ]);
             }
         }
@@ -56,59 +56,59 @@ pub(super) async fn serve(
             &request[..4],
             &OP_MSG.to_le_bytes(),
             &[0; 5],
-            &document(&fields),
+            &encode_document(&fields),
         ]
         .concat();
         stream
-            .write_all(&[&length(body.len() + 4)[..], &body[..]].concat())
+            .write_all(&[&encode_length(body.len() + 4)[..], &body[..]].concat())
             .await?;
     }
 }
 
-fn hello() -> [Vec<u8>; 7] {
+fn hello_fields() -> [Vec<u8>; 7] {
     [
-        element(8, "ismaster", &[1]),
-        element(8, "isWritablePrimary", &[1]),
-        integer("minWireVersion", 0),
-        integer("maxWireVersion", 21),
-        integer("maxBsonObjectSize", 16_777_216),
-        integer("maxMessageSizeBytes", 48_000_000),
-        integer("maxWriteBatchSize", 100_000),
+        encode_element(8, "ismaster", &[1]),
+        encode_element(8, "isWritablePrimary", &[1]),
+        encode_int32("minWireVersion", 0),
+        encode_int32("maxWireVersion", 21),
+        encode_int32("maxBsonObjectSize", 16_777_216),
+        encode_int32("maxMessageSizeBytes", 48_000_000),
+        encode_int32("maxWriteBatchSize", 100_000),
     ]
 }
 
-fn nested() -> Vec<u8> {
+fn deeply_nested_document() -> Vec<u8> {
     let mut bytes = Vec::new();
     for level in (1..=DEPTH).rev() {
-        bytes.extend(length(5 + 8 * level));
+        bytes.extend(encode_length(5 + 8 * level));
         bytes.extend([DOCUMENT, b'a', 0]);
     }
-    bytes.extend(length(5));
+    bytes.extend(encode_length(5));
     bytes.extend([0].repeat(DEPTH + 1));
     bytes
 }
 
-fn document(elements: &[Vec<u8>]) -> Vec<u8> {
+fn encode_document(elements: &[Vec<u8>]) -> Vec<u8> {
     let elements = elements.concat();
-    [&length(elements.len() + 5), &elements[..], &[0]].concat()
+    [&encode_length(elements.len() + 5), &elements[..], &[0]].concat()
 }
 
-fn element(kind: u8, name: &str, value: &[u8]) -> Vec<u8> {
+fn encode_element(kind: u8, name: &str, value: &[u8]) -> Vec<u8> {
     [&[kind], name.as_bytes(), &[0], value].concat()
 }
 
-fn integer(name: &str, value: i32) -> Vec<u8> {
-    element(16, name, &value.to_le_bytes())
+fn encode_int32(name: &str, value: i32) -> Vec<u8> {
+    encode_element(16, name, &value.to_le_bytes())
 }
 
-fn string(name: &str, value: &str) -> Vec<u8> {
-    element(
+fn encode_string(name: &str, value: &str) -> Vec<u8> {
+    encode_element(
         2,
         name,
-        &[&length(value.len() + 1), value.as_bytes(), &[0]].concat(),
+        &[&encode_length(value.len() + 1), value.as_bytes(), &[0]].concat(),
     )
 }
 
-fn length(bytes: usize) -> [u8; 4] {
+fn encode_length(bytes: usize) -> [u8; 4] {
     u32::try_from(bytes).unwrap_or(u32::MAX).to_le_bytes()
 }

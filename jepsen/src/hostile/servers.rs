@@ -12,16 +12,16 @@ use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 
 use crate::hostile::mongodb;
-use crate::ports::Port;
+use crate::ports::ReservedPort;
 
 /// The number of nesting levels in the responses that are meant to overflow a driver's stack.
 pub(super) const DEPTH: usize = 10_000;
 
 /// The protocol that a mock server speaks, and how it responds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Behavior {
+pub enum ServerBehavior {
     /// A MongoDB server that confirms every insert.
-    MongoSound,
+    MongoHealthy,
     /// A MongoDB server that withholds its responses to inserts until the test switches it to another behaviour.
     MongoWaiting,
     /// A MongoDB server that responds to an insert with a deeply nested document.
@@ -37,23 +37,23 @@ pub enum Behavior {
 }
 
 /// A mock server on a loopback port. The server stops when this value is dropped.
-pub struct Server {
-    port: Port,
-    behavior: watch::Sender<Behavior>,
-    counts: Arc<Counts>,
+pub struct HostileServer {
+    port: ReservedPort,
+    behavior: watch::Sender<ServerBehavior>,
+    counts: Arc<RequestCounts>,
     task: JoinHandle<()>,
 }
 
 /// A server's request counters.
 #[derive(Default)]
-pub struct Counts {
+pub struct RequestCounts {
     /// Connections that were opened.
     pub connections: AtomicUsize,
     /// MongoDB inserts that arrived.
     pub inserts: AtomicUsize,
 }
 
-impl Behavior {
+impl ServerBehavior {
     /// The behaviours that attack the driver. An attempt to deliver to such a server must fail.
     pub const HOSTILE: [Self; 4] = [
         Self::MongoNested,
@@ -63,13 +63,13 @@ impl Behavior {
     ];
 }
 
-impl Server {
+impl HostileServer {
     /// Starts a server.
-    pub async fn start(behavior: Behavior) -> io::Result<Self> {
-        let port = Port::reserve();
+    pub async fn start(behavior: ServerBehavior) -> io::Result<Self> {
+        let port = ReservedPort::reserve();
         let listener = TcpListener::bind(port.address()).await?;
         let (behavior, current) = watch::channel(behavior);
-        let counts = Arc::<Counts>::default();
+        let counts = Arc::<RequestCounts>::default();
         let counting = Arc::clone(&counts);
         let task = tokio::spawn(async move {
             let mut connections = JoinSet::new();
@@ -92,26 +92,26 @@ impl Server {
     }
 
     /// Changes the server's behaviour. The change also affects connections that are already open.
-    pub fn set(&self, behavior: Behavior) {
+    pub fn set_behavior(&self, behavior: ServerBehavior) {
         self.behavior.send_replace(behavior);
     }
 
     /// Returns the server's counters.
-    pub fn counts(&self) -> &Counts {
+    pub fn counts(&self) -> &RequestCounts {
         &self.counts
     }
 
     /// Returns the type, settings and credential of a destination for this server. `options` is appended to the URL.
-    pub fn destination(&self, options: &str) -> (&'static str, String, &'static str) {
+    pub fn destination_config(&self, options: &str) -> (&'static str, String, &'static str) {
         let login = r#"{"user":"pushrail","password":"secret"}"#;
         let (kind, scheme, path, target, credential) = match *self.behavior.borrow() {
-            Behavior::PostgresEndless => ("postgres", "postgres", "x?sslmode=disable", "table", login),
-            Behavior::MySqlEndless => ("mysql", "mysql", "x?ssl-mode=DISABLED", "table", login),
-            Behavior::RabbitNested => ("rabbitmq", "amqp", "x", "exchange", login),
-            Behavior::MongoSound
-            | Behavior::MongoWaiting
-            | Behavior::MongoNested
-            | Behavior::MongoMembers(_) => ("mongodb", "mongodb", "x", "collection", ""),
+            ServerBehavior::PostgresEndless => ("postgres", "postgres", "x?sslmode=disable", "table", login),
+            ServerBehavior::MySqlEndless => ("mysql", "mysql", "x?ssl-mode=DISABLED", "table", login),
+            ServerBehavior::RabbitNested => ("rabbitmq", "amqp", "x", "exchange", login),
+            ServerBehavior::MongoHealthy
+            | ServerBehavior::MongoWaiting
+            | ServerBehavior::MongoNested
+            | ServerBehavior::MongoMembers(_) => ("mongodb", "mongodb", "x", "collection", ""),
         };
         let url = format!("{scheme}://{}/{path}{options}", self.address());
         (
@@ -122,7 +122,7 @@ impl Server {
     }
 }
 
-impl Drop for Server {
+impl Drop for HostileServer {
     fn drop(&mut self) {
         self.task.abort();
     }
@@ -130,19 +130,19 @@ impl Drop for Server {
 
 async fn serve(
     mut stream: TcpStream,
-    behavior: watch::Receiver<Behavior>,
-    counts: Arc<Counts>,
+    behavior: watch::Receiver<ServerBehavior>,
+    counts: Arc<RequestCounts>,
 ) -> io::Result<()> {
     let current = behavior.borrow().clone();
     match current {
-        Behavior::PostgresEndless => {
+        ServerBehavior::PostgresEndless => {
             stream.write_all(b"E\x7f\xff\xff\xff").await?;
             let chunk = vec![b'M'; 1 << 20];
             loop {
                 stream.write_all(&chunk).await?;
             }
         }
-        Behavior::MySqlEndless => {
+        ServerBehavior::MySqlEndless => {
             // In MySQL's protocol, a packet of the maximum length continues in the next packet, so this message never
             // ends.
             let chunk = vec![10; 0xff_ffff];
@@ -152,16 +152,17 @@ async fn serve(
             }
             Ok(())
         }
-        Behavior::RabbitNested => {
+        ServerBehavior::RabbitNested => {
             stream.read_exact(&mut [0; 8]).await?;
             stream.write_all(&nested_connection_start()).await?;
             tokio::io::copy(&mut stream, &mut tokio::io::sink())
                 .await
                 .map(drop)
         }
-        Behavior::MongoSound | Behavior::MongoWaiting | Behavior::MongoNested | Behavior::MongoMembers(_) => {
-            mongodb::serve(stream, behavior, &counts).await
-        }
+        ServerBehavior::MongoHealthy
+        | ServerBehavior::MongoWaiting
+        | ServerBehavior::MongoNested
+        | ServerBehavior::MongoMembers(_) => mongodb::serve(stream, behavior, &counts).await,
     }
 }
 

@@ -6,7 +6,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use serde::Deserialize;
 
-use crate::plan::UNFIT;
+use crate::plan::REJECTED_EVENT_TYPE;
 
 /// The response to `DESCRIBE TABLE`.
 pub(super) const DESCRIPTION: &str = r#"{"name":"event_id","type":"String"}
@@ -17,7 +17,7 @@ pub(super) const DESCRIPTION: &str = r#"{"name":"event_id","type":"String"}
 
 /// The columns of a row that the checks need.
 #[derive(Debug, Default, PartialEq, Eq, Deserialize)]
-pub(super) struct Row {
+pub(super) struct InsertedRow {
     pub(super) event_id: String,
     event_type: String,
     pub(super) payload: String,
@@ -25,29 +25,29 @@ pub(super) struct Row {
 
 /// Parses a request's rows. An invalid line becomes a row without an event ID, which the checks then report as an event
 /// that was never published.
-pub(super) fn rows(body: &[u8]) -> Vec<Row> {
+pub(super) fn parse_rows(body: &[u8]) -> Vec<InsertedRow> {
     let body = String::from_utf8_lossy(body);
     let rows = body.lines().map(|line| {
-        serde_json::from_str(line).unwrap_or_else(|_| Row {
+        serde_json::from_str(line).unwrap_or_else(|_| InsertedRow {
             payload: line.to_owned(),
-            ..Row::default()
+            ..InsertedRow::default()
         })
     });
     rows.collect()
 }
 
 /// Returns the indexes of the entries in `passwords` that match the password in the request's headers.
-pub(super) fn signed_by(passwords: &[String], headers: &HeaderMap) -> Vec<usize> {
-    let given = headers.get("x-clickhouse-key").map(|key| key.as_bytes());
+pub(super) fn matching_passwords(passwords: &[String], headers: &HeaderMap) -> Vec<usize> {
+    let provided = headers.get("x-clickhouse-key").map(|key| key.as_bytes());
     let known = passwords.iter().enumerate();
-    let right = known.filter(|(_, password)| given == Some(password.as_bytes()));
-    right.map(|(number, _)| number).collect()
+    let matching = known.filter(|(_, password)| provided == Some(password.as_bytes()));
+    matching.map(|(number, _)| number).collect()
 }
 
-/// Returns the response to an insert of `rows`. If any row has the event type `UNFIT`, the whole insert fails, and the
+/// Returns the response to an insert of `rows`. If any row has the event type `REJECTED_EVENT_TYPE`, the whole insert fails, and the
 /// error does not say which row caused it.
-pub(super) fn answer(rows: &[Row]) -> Response {
-    if rows.iter().any(|row| row.event_type == UNFIT) {
+pub(super) fn insert_response(rows: &[InsertedRow]) -> Response {
+    if rows.iter().any(|row| row.event_type == REJECTED_EVENT_TYPE) {
         let code = [("x-clickhouse-exception-code", "27")];
         let text = "Code: 27. DB::Exception: Cannot parse input: unknown element of `event_type`";
         return (StatusCode::INTERNAL_SERVER_ERROR, code, text).into_response();
@@ -59,28 +59,29 @@ pub(super) fn answer(rows: &[Row]) -> Response {
 mod tests {
     use super::*;
 
-    fn row(event_type: &str) -> String {
+    fn row_json(event_type: &str) -> String {
         format!(
             r#"{{"event_id":"evt_1","event_type":"{event_type}","accepted_at":"-","payload":"{{\"a\":1}}"}}"#
         )
     }
 
     #[test]
-    fn one_row_that_does_not_fit_has_the_whole_request_refused() {
-        let fits = rows(format!("{}\n{}\n", row("order.paid"), row("order.sent")).as_bytes());
-        let has_one = rows(format!("{}\n{}\n", row("order.paid"), row(UNFIT)).as_bytes());
+    fn one_invalid_row_rejects_whole_batch() {
+        let fits = parse_rows(format!("{}\n{}\n", row_json("order.paid"), row_json("order.sent")).as_bytes());
+        let has_one =
+            parse_rows(format!("{}\n{}\n", row_json("order.paid"), row_json(REJECTED_EVENT_TYPE)).as_bytes());
 
         assert_eq!(
             (fits.len(), fits[0].payload.as_str()),
             (2, r#"{"a":1}"#),
             "as it was published"
         );
-        assert_eq!(answer(&fits).status(), 200);
-        assert_eq!(answer(&has_one).status(), 500);
+        assert_eq!(insert_response(&fits).status(), 200);
+        assert_eq!(insert_response(&has_one).status(), 500);
     }
 
     #[test]
-    fn what_is_no_row_is_kept_as_it_came() {
-        assert_eq!(rows(b"{half a row")[0].payload, "{half a row");
+    fn unparsable_row_is_kept_verbatim() {
+        assert_eq!(parse_rows(b"{half a row")[0].payload, "{half a row");
     }
 }

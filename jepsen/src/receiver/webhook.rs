@@ -4,36 +4,39 @@
 use axum::http::{HeaderMap, StatusCode};
 use standardwebhooks::Webhook;
 
-use crate::plan::Habit;
+use crate::plan::ReceiverBehavior;
 
 /// A signature is checked against only this many of the newest secrets, because Pushrail no longer signs with older
 /// ones.
 const SECRETS_CHECKED: usize = 4;
-/// Some receivers are set up to fail or reject events. They do so for one in every `SPECIAL` events.
-const SPECIAL: u64 = 4;
+/// Some receivers are set up to fail or reject events. They do so for one in every `FAIL_ONE_IN` events.
+const FAIL_ONE_IN: u64 = 4;
 
 /// Returns the request's event ID.
-pub(super) fn event(headers: &HeaderMap) -> String {
+pub(super) fn event_id(headers: &HeaderMap) -> String {
     let id = headers.get("webhook-id").and_then(|id| id.to_str().ok());
     id.unwrap_or_default().to_owned()
 }
 
 /// Returns the indexes of the secrets that match the request's signature.
-pub(super) fn signed_by(secrets: &[String], headers: &HeaderMap, body: &[u8]) -> Vec<usize> {
+pub(super) fn matching_secrets(secrets: &[String], headers: &HeaderMap, body: &[u8]) -> Vec<usize> {
     let newest = secrets.iter().enumerate().rev().take(SECRETS_CHECKED);
-    let right = newest.filter(|(_, secret)| {
+    let matching = newest.filter(|(_, secret)| {
         Webhook::new(secret).is_ok_and(|verifier| verifier.verify(body, headers).is_ok())
     });
-    right.map(|(number, _)| number).collect()
+    matching.map(|(number, _)| number).collect()
 }
 
 /// Returns the response status for an event. `seen` is true if the event has arrived before, in which case it is always
 /// accepted.
-pub(super) fn answer(habit: Habit, event: &str, seen: bool) -> StatusCode {
-    let special = xxhash_rust::xxh3::xxh3_64(event.as_bytes()).is_multiple_of(SPECIAL) && !seen;
-    match habit {
-        Habit::Hesitates if special => StatusCode::SERVICE_UNAVAILABLE,
-        Habit::Refuses if special => StatusCode::UNPROCESSABLE_ENTITY,
-        Habit::Takes | Habit::Hesitates | Habit::Refuses | Habit::Inserts => StatusCode::OK,
+pub(super) fn response_status(behavior: ReceiverBehavior, event: &str, seen: bool) -> StatusCode {
+    let should_fail = xxhash_rust::xxh3::xxh3_64(event.as_bytes()).is_multiple_of(FAIL_ONE_IN) && !seen;
+    match behavior {
+        ReceiverBehavior::FailsSomeOnce if should_fail => StatusCode::SERVICE_UNAVAILABLE,
+        ReceiverBehavior::RejectsSome if should_fail => StatusCode::UNPROCESSABLE_ENTITY,
+        ReceiverBehavior::Accepts
+        | ReceiverBehavior::FailsSomeOnce
+        | ReceiverBehavior::RejectsSome
+        | ReceiverBehavior::Inserts => StatusCode::OK,
     }
 }

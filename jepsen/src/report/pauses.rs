@@ -2,29 +2,32 @@
 
 use std::collections::BTreeMap;
 
-use crate::history::{Answer, Fault, History, Micros};
-use crate::judge::count;
-use crate::report::{add, escape, length};
+use crate::checker::format_count;
+use crate::history::{FaultRecord, History, Micros, PublishOutcome};
+use crate::report::{append, escape_html, format_duration};
 
 /// A pause in acknowledgements that begins within this time after a fault ends is still attributed to that fault.
-const SETTLES: Micros = 5_000_000;
+const RECOVERY_WINDOW: Micros = 5_000_000;
 /// A gap between acknowledgements is considered normal if it is at most this many times the interval between two
 /// publish calls.
-const BETWEEN: Micros = 3;
+const NORMAL_GAP_FACTOR: Micros = 3;
 /// Two faults that begin within this time of each other count as simultaneous, and a pause in acknowledgements is
 /// attributed to both.
-const AT_ONCE: Micros = 200_000;
+const SIMULTANEOUS_WITHIN: Micros = 200_000;
 
 /// Appends the table of pauses to the page.
-pub(super) fn table(page: &mut String, history: &History) {
-    let mut pauses: BTreeMap<&str, Vec<(Option<Micros>, &Fault)>> = BTreeMap::new();
-    let times = acknowledged(history);
-    let usual = AT_ONCE.max(BETWEEN * 1_000_000 / Micros::from(history.run.rate.max(1)));
+pub(super) fn write_table(page: &mut String, history: &History) {
+    let mut pauses: BTreeMap<&str, Vec<(Option<Micros>, &FaultRecord)>> = BTreeMap::new();
+    let times = ack_times(history);
+    let normal_gap =
+        SIMULTANEOUS_WITHIN.max(NORMAL_GAP_FACTOR * 1_000_000 / Micros::from(history.run.rate.max(1)));
     for fault in &history.faults {
         let others = history.faults.iter().map(|other| other.began);
-        let later = others.filter(|began| *began > fault.began + AT_ONCE).min();
-        let until = later.unwrap_or(Micros::MAX).min(fault.ended + SETTLES);
-        let pause = longest(&times, usual, fault.began, until);
+        let later = others
+            .filter(|started_at| *started_at > fault.began + SIMULTANEOUS_WITHIN)
+            .min();
+        let until = later.unwrap_or(Micros::MAX).min(fault.ended + RECOVERY_WINDOW);
+        let pause = longest_gap(&times, normal_gap, fault.began, until);
         pauses.entry(&fault.fault).or_default().push((pause, fault));
     }
     if pauses.is_empty() {
@@ -41,23 +44,23 @@ pub(super) fn table(page: &mut String, history: &History) {
             .collect();
         seen.sort_by_key(|(pause, _)| *pause);
         let typical = seen.get(seen.len().saturating_sub(1) / 2);
-        let typical = typical.map_or_else(|| "–".to_owned(), |(pause, _)| length(*pause));
-        let (most, text) = seen.last().map_or_else(
+        let typical = typical.map_or_else(|| "–".to_owned(), |(pause, _)| format_duration(*pause));
+        let (max, text) = seen.last().map_or_else(
             || {
                 (
                     "–".to_owned(),
                     "acknowledgements had already paused before the fault",
                 )
             },
-            |(pause, fault)| (length(*pause), fault.text.as_str()),
+            |(pause, fault)| (format_duration(*pause), fault.text.as_str()),
         );
-        add(
+        append(
             page,
             &format!(
-                "<tr><td>{name}</td><td class=\"num\">{}</td><td class=\"num\">{typical}</td><td class=\"num\">{most}</td>\
+                "<tr><td>{name}</td><td class=\"num\">{}</td><td class=\"num\">{typical}</td><td class=\"num\">{max}</td>\
                  <td class=\"wraps\">{}</td></tr>",
-                count(all.len(), "time"),
-                escape(text)
+                format_count(all.len(), "time"),
+                escape_html(text)
             ),
         );
     }
@@ -65,11 +68,11 @@ pub(super) fn table(page: &mut String, history: &History) {
 }
 
 /// Returns the sorted times of all acknowledgements, followed by the time that publishing ended.
-fn acknowledged(history: &History) -> Vec<Micros> {
+fn ack_times(history: &History) -> Vec<Micros> {
     let accepted = history
         .publishes
         .iter()
-        .filter(|publish| matches!(publish.answer, Answer::Accepted { .. }));
+        .filter(|publish| matches!(publish.answer, PublishOutcome::Accepted { .. }));
     let mut times: Vec<Micros> = accepted.map(|publish| publish.ended).collect();
     times.sort_unstable();
     // Add the time at which publishing ended, so that a pause that lasts until the end of the run is counted too.
@@ -79,12 +82,12 @@ fn acknowledged(history: &History) -> Vec<Micros> {
 }
 
 /// Returns the longest gap between two acknowledgements, among the gaps that began between `from` and `until`. A gap
-/// that began up to `usual` before `from` also counts, where `usual` is the normal time between acknowledgements.
+/// that began up to `normal_gap` before `from` also counts, where `normal_gap` is the normal time between acknowledgements.
 /// Returns `None` if an even earlier gap lasted for the whole interval.
-fn longest(times: &[Micros], usual: Micros, from: Micros, until: Micros) -> Option<Micros> {
+fn longest_gap(times: &[Micros], normal_gap: Micros, from: Micros, until: Micros) -> Option<Micros> {
     let gaps = times.windows(2).filter_map(|pair| {
         let [begins, ends] = pair else { return None };
-        let is_here = *begins + usual >= from && *begins < until && *ends > from;
+        let is_here = *begins + normal_gap >= from && *begins < until && *ends > from;
         is_here.then_some(ends - begins)
     });
     gaps.max()
@@ -95,18 +98,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pause_belongs_to_the_fault_that_it_began_with() {
+    fn pause_is_attributed_to_active_fault() {
         let times = [10, 20, 70, 80, 180];
 
-        assert_eq!(longest(&times, 10, 30, 60), Some(50));
-        assert_eq!(longest(&times, 10, 75, 200), Some(100));
-        assert_eq!(longest(&times, 10, 75, 79), Some(10));
-        assert_eq!(longest(&[], 10, 30, 100), None);
+        assert_eq!(longest_gap(&times, 10, 30, 60), Some(50));
+        assert_eq!(longest_gap(&times, 10, 75, 200), Some(100));
+        assert_eq!(longest_gap(&times, 10, 75, 79), Some(10));
+        assert_eq!(longest_gap(&[], 10, 30, 100), None);
     }
 
     #[test]
-    fn one_that_had_begun_before_the_fault_is_not_its_own() {
-        assert_eq!(longest(&[10, 20, 180, 190], 10, 100, 150), None);
-        assert_eq!(longest(&[10, 20, 180, 190, 230], 10, 100, 200), Some(40));
+    fn pause_starting_before_fault_is_ignored() {
+        assert_eq!(longest_gap(&[10, 20, 180, 190], 10, 100, 150), None);
+        assert_eq!(longest_gap(&[10, 20, 180, 190, 230], 10, 100, 200), Some(40));
     }
 }

@@ -1,7 +1,7 @@
 //! Checks that no attempt is made before it is due, according to both the cluster's records and the receivers' clock.
 
-use crate::history::{Arrival, Attempt, Micros};
-use crate::judge::{Evidence, Finding, Violation};
+use crate::checker::{IndexedHistory, RuleResult, Violation};
+use crate::history::{AttemptRecord, EventArrival, Micros};
 use crate::rules::Rule;
 
 /// A retry delay that is measured on the receivers' clock may be shorter than required by this fraction. The tolerance
@@ -15,21 +15,21 @@ const SLACK: Micros = 100_000;
 const SEEN_WITHIN: Micros = 2_000_000;
 
 /// The rule that retries wait for their full delay.
-pub(super) struct NotBeforeDue;
+pub(super) struct RetryDelayRule;
 
-impl Rule for NotBeforeDue {
-    fn promise(&self) -> &'static str {
+impl Rule for RetryDelayRule {
+    fn guarantee(&self) -> &'static str {
         "No attempt is made before it is due"
     }
 
-    fn check(&self, evidence: &Evidence<'_>) -> Finding {
-        let mut finding = Finding::default();
+    fn check(&self, indexed: &IndexedHistory<'_>) -> RuleResult {
+        let mut finding = RuleResult::default();
         let mut retries = 0;
-        for (way, attempts) in &evidence.attempts {
+        for (delivery_key, attempts) in &indexed.attempts {
             // A batch that was rejected because of one event does not count as an attempt for any of its events.
-            let arrivals = evidence.arrivals_of(*way).iter().copied();
+            let arrivals = indexed.delivery_arrivals(*delivery_key).iter().copied();
             let arrivals: Vec<_> = arrivals
-                .filter(|arrival| !arrival.is_refused_together())
+                .filter(|arrival| !arrival.is_rejected_in_batch())
                 .collect();
             // Check that the receiver's requests and the recorded attempts correspond one to one, by comparing their
             // batch sizes in order. Comparing only the lengths of the two lists is not enough. One attempt may have
@@ -37,26 +37,26 @@ impl Rule for NotBeforeDue {
             // batch.
             let sizes = arrivals.iter().map(|arrival| arrival.together.max(1));
             let are_paired = sizes.eq(attempts.iter().map(|attempt| attempt.together.max(1)));
-            for (place, pair) in attempts.windows(2).enumerate() {
+            for (index, pair) in attempts.windows(2).enumerate() {
                 let [before, after] = pair else { continue };
                 if before.run != after.run || !before.effective {
                     continue;
                 }
                 retries += 1;
                 let seen = are_paired
-                    .then(|| arrivals.get(place).copied().zip(arrivals.get(place + 1).copied()))
+                    .then(|| arrivals.get(index).copied().zip(arrivals.get(index + 1).copied()))
                     .flatten();
-                let seen = seen.filter(|(first, next)| !has_new_leader(evidence, first.at, next.at));
-                if let Some(why) = early(before, after, seen) {
-                    let (_, destination, event) = way;
-                    let text = format!("{event} was retried at {destination} {why}");
+                let seen = seen.filter(|(first, next)| !has_new_leader(indexed, first.at, next.at));
+                if let Some(reason) = describe_early_retry(before, after, seen) {
+                    let (_, destination, event) = delivery_key;
+                    let text = format!("{event} was retried at {destination} {reason}");
                     finding
                         .violations
-                        .push(Violation::of(event, seen.map(|(_, next)| next.at), text));
+                        .push(Violation::for_event(event, seen.map(|(_, next)| next.at), text));
                 }
             }
         }
-        finding.looked_at = Finding::of(retries, "retry").looked_at;
+        finding.checked = RuleResult::new(retries, "retry").checked;
         finding
     }
 }
@@ -64,15 +64,19 @@ impl Rule for NotBeforeDue {
 /// Returns whether the run had a clock fault and the leader changed in or near this interval. In that case the
 /// cluster's time may have jumped ahead. A node that becomes leader without having followed another leader since it
 /// started takes its time from the nodes' wall clocks, and the fault may have set those clocks ahead.
-fn has_new_leader(evidence: &Evidence<'_>, from: Micros, to: Micros) -> bool {
-    if !evidence.history.faults.iter().any(|fault| fault.fault == "clock") {
+fn has_new_leader(indexed: &IndexedHistory<'_>, from: Micros, to: Micros) -> bool {
+    if !indexed.history.faults.iter().any(|fault| fault.fault == "clock") {
         return false;
     }
-    let mut leaders = evidence.history.leaders.iter();
+    let mut leaders = indexed.history.leaders.iter();
     leaders.any(|leader| leader.at + SEEN_WITHIN >= from && leader.at <= to + SEEN_WITHIN)
 }
 
-fn early(before: &Attempt, after: &Attempt, seen: Option<(&Arrival, &Arrival)>) -> Option<String> {
+fn describe_early_retry(
+    before: &AttemptRecord,
+    after: &AttemptRecord,
+    seen: Option<(&EventArrival, &EventArrival)>,
+) -> Option<String> {
     if let Some(due) = before.next_due.filter(|due| after.started < *due) {
         return Some(format!("{} ms before it was due", (due - after.started) / 1000));
     }
@@ -83,11 +87,11 @@ fn early(before: &Attempt, after: &Attempt, seen: Option<(&Arrival, &Arrival)>) 
         clippy::cast_precision_loss,
         reason = "the delays are short enough to be exact"
     )]
-    let least = std::time::Duration::from_micros(wait).mul_f64(1.0 - TOLERANCE);
-    let least = Micros::try_from(least.as_micros())
+    let min_delay = std::time::Duration::from_micros(wait).mul_f64(1.0 - TOLERANCE);
+    let min_delay = Micros::try_from(min_delay.as_micros())
         .unwrap_or(Micros::MAX)
         .saturating_sub(SLACK);
-    (waited < least).then(|| {
+    (waited < min_delay).then(|| {
         format!(
             "after only {} ms, although the retry delay was {} ms",
             waited / 1000,
@@ -98,33 +102,33 @@ fn early(before: &Attempt, after: &Attempt, seen: Option<(&Arrival, &Arrival)>) 
 
 #[cfg(test)]
 mod tests {
-    use crate::history::{Fault, Leader};
-    use crate::rules::sound_history::{History, breaks, refused_before};
+    use crate::history::{FaultRecord, LeaderChange};
+    use crate::rules::fixtures::{History, add_rejected_batch, find_violations};
 
     /// Makes the first event fail once and be retried.
-    fn retried(history: &mut History) {
+    fn add_retry(history: &mut History) {
         let mut second = history.attempts[0].clone();
         let first = &mut history.attempts[0];
         (first.delivered, first.status) = (false, Some(503));
         (first.retry_after, first.next_due) = (Some(1_000_000), Some(first.started + 1_000_000));
         (second.number, second.started) = (2, second.started + 1_100_000);
         history.attempts.push(second);
-        let mut again = history.arrivals[0].clone();
+        let mut retry = history.arrivals[0].clone();
         history.arrivals[0].status = Some(503);
-        again.at += 1_100_000;
-        again.ended += 1_100_000;
-        history.arrivals.push(again);
+        retry.at += 1_100_000;
+        retry.ended += 1_100_000;
+        history.arrivals.push(retry);
     }
 
     #[test]
-    fn a_retry_in_time_is_none() {
-        assert_eq!(breaks(&super::NotBeforeDue, retried), [""; 0]);
+    fn accepts_retry_after_full_delay() {
+        assert_eq!(find_violations(&super::RetryDelayRule, add_retry), [""; 0]);
     }
 
     #[test]
-    fn a_retry_that_was_begun_too_early_is_found() {
-        let found = breaks(&super::NotBeforeDue, |history| {
-            retried(history);
+    fn detects_retry_started_early() {
+        let found = find_violations(&super::RetryDelayRule, |history| {
+            add_retry(history);
             history.attempts.last_mut().unwrap().started -= 500_000;
         });
 
@@ -132,9 +136,9 @@ mod tests {
     }
 
     #[test]
-    fn so_is_one_that_only_the_receiver_saw_too_early() {
-        let found = breaks(&super::NotBeforeDue, |history| {
-            retried(history);
+    fn detects_retry_received_early() {
+        let found = find_violations(&super::RetryDelayRule, |history| {
+            add_retry(history);
             history.arrivals.last_mut().unwrap().at -= 900_000;
         });
 
@@ -142,9 +146,9 @@ mod tests {
     }
 
     #[test]
-    fn a_request_of_another_size_is_not_taken_for_the_retry() {
-        let found = breaks(&super::NotBeforeDue, |history| {
-            retried(history);
+    fn other_batch_size_is_not_paired_as_retry() {
+        let found = find_violations(&super::RetryDelayRule, |history| {
+            add_retry(history);
             history.arrivals.last_mut().unwrap().at -= 900_000;
             history.attempts.last_mut().unwrap().together = 7;
         });
@@ -153,13 +157,13 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_that_was_refused_because_of_another_event_goes_again_at_once() {
+    fn rejected_batch_may_be_resent_at_once() {
         let retried_in_a_batch = |history: &mut History| {
-            retried(history);
-            refused_before(history);
+            add_retry(history);
+            add_rejected_batch(history);
         };
-        let in_time = breaks(&super::NotBeforeDue, retried_in_a_batch);
-        let early = breaks(&super::NotBeforeDue, |history| {
+        let in_time = find_violations(&super::RetryDelayRule, retried_in_a_batch);
+        let early = find_violations(&super::RetryDelayRule, |history| {
             retried_in_a_batch(history);
             history.arrivals[12].at -= 900_000;
         });
@@ -169,23 +173,23 @@ mod tests {
     }
 
     #[test]
-    fn with_clocks_set_wrong_and_a_new_leader_the_cluster_s_own_account_counts() {
-        let led_anew = |history: &mut History| {
-            retried(history);
+    fn skew_and_new_leader_use_recorded_times() {
+        let change_leader = |history: &mut History| {
+            add_retry(history);
             let at = history.arrivals.last().unwrap().at - 900_000;
             history.arrivals.last_mut().unwrap().at = at;
-            history.leaders.push(Leader { at, node: 2, term: 3 });
+            history.leaders.push(LeaderChange { at, node: 2, term: 3 });
         };
-        let right = breaks(&super::NotBeforeDue, led_anew);
-        let wrong = breaks(&super::NotBeforeDue, |history| {
-            led_anew(history);
-            history.faults.push(Fault {
+        let without_skew = find_violations(&super::RetryDelayRule, change_leader);
+        let with_skew = find_violations(&super::RetryDelayRule, |history| {
+            change_leader(history);
+            history.faults.push(FaultRecord {
                 fault: "clock".to_owned(),
-                ..Fault::default()
+                ..FaultRecord::default()
             });
         });
 
-        assert!(right[0].contains("after only 200 ms"), "{right:?}");
-        assert_eq!(wrong, [""; 0]);
+        assert!(without_skew[0].contains("after only 200 ms"), "{without_skew:?}");
+        assert_eq!(with_skew, [""; 0]);
     }
 }

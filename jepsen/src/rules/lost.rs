@@ -1,39 +1,39 @@
 //! Checks that no acknowledged event is lost.
 
-use crate::history::{Answer, Publish};
-use crate::judge::{Evidence, Finding, Violation, Way, count};
+use crate::checker::{DeliveryKey, IndexedHistory, RuleResult, Violation, format_count};
+use crate::history::{PublishCall, PublishOutcome};
 use crate::plan::{RETRIES, is_routed};
 use crate::rules::Rule;
 
 /// The rule that each delivery of an acknowledged event either arrived or ended for a valid reason.
-pub(super) struct NothingLost;
+pub(super) struct NoLossRule;
 
-impl Rule for NothingLost {
-    fn promise(&self) -> &'static str {
+impl Rule for NoLossRule {
+    fn guarantee(&self) -> &'static str {
         "No acknowledged event is lost: each delivery arrived, or ended for a valid reason"
     }
 
-    fn check(&self, evidence: &Evidence<'_>) -> Finding {
-        let mut finding = Finding::default();
-        if !evidence.history.is_told() {
+    fn check(&self, indexed: &IndexedHistory<'_>) -> RuleResult {
+        let mut finding = RuleResult::default();
+        if !indexed.history.has_final_state() {
             return finding;
         }
         let mut deliveries = 0;
-        for (event, publish) in &evidence.accepted {
-            let places = evidence.history.destinations.iter().filter(|place| {
-                place.tenant == publish.tenant && is_routed(&publish.event_type, &place.families)
+        for (event, publish) in &indexed.accepted {
+            let destinations = indexed.history.destinations.iter().filter(|record| {
+                record.tenant == publish.tenant && is_routed(&publish.event_type, &record.families)
             });
             let mut expected = 0;
-            for place in places {
+            for record in destinations {
                 expected += 1;
-                if let Some(why) = lost(evidence, event, publish, &place.destination) {
+                if let Some(reason) = describe_loss(indexed, event, publish, &record.destination) {
                     finding
                         .violations
-                        .push(Violation::of(event, Some(publish.ended), why));
+                        .push(Violation::for_event(event, Some(publish.ended), reason));
                 }
             }
             deliveries += expected;
-            if let Answer::Accepted { deliveries, .. } = &publish.answer
+            if let PublishOutcome::Accepted { deliveries, .. } = &publish.answer
                 && usize::try_from(*deliveries) != Ok(expected)
             {
                 let text = format!(
@@ -41,35 +41,42 @@ impl Rule for NothingLost {
                 );
                 finding
                     .violations
-                    .push(Violation::of(event, Some(publish.ended), text));
+                    .push(Violation::for_event(event, Some(publish.ended), text));
             }
         }
         let (events, deliveries) = (
-            count(evidence.accepted.len(), "event"),
-            count(deliveries, "delivery"),
+            format_count(indexed.accepted.len(), "event"),
+            format_count(deliveries, "delivery"),
         );
-        finding.looked_at = (!evidence.accepted.is_empty()).then(|| format!("{events}, {deliveries}"));
+        finding.checked = (!indexed.accepted.is_empty()).then(|| format!("{events}, {deliveries}"));
         finding
     }
 }
 
-fn lost(evidence: &Evidence<'_>, event: &str, publish: &Publish, destination: &str) -> Option<String> {
-    let way = (publish.tenant.as_str(), destination, event);
-    let Some(delivery) = evidence.deliveries.get(&way) else {
+fn describe_loss(
+    indexed: &IndexedHistory<'_>,
+    event: &str,
+    publish: &PublishCall,
+    destination: &str,
+) -> Option<String> {
+    let delivery_key = (publish.tenant.as_str(), destination, event);
+    let Some(delivery) = indexed.deliveries.get(&delivery_key) else {
         return Some(format!(
             "{event} was acknowledged by node {}, but the cluster has no delivery to {destination}",
             publish.node
         ));
     };
-    let arrivals = evidence.arrivals_of(way);
-    let is_refused = arrivals.iter().any(|arrival| arrival.is_refused());
-    let why = match delivery.state.as_str() {
-        "delivered" if !arrivals.iter().any(|arrival| arrival.is_taken()) => "the receiver never accepted it",
-        "dead" | "discarded" if !is_refused && !has_no_retries(evidence, way) => {
+    let arrivals = indexed.delivery_arrivals(delivery_key);
+    let is_refused = arrivals.iter().any(|arrival| arrival.is_rejected_alone());
+    let reason = match delivery.state.as_str() {
+        "delivered" if !arrivals.iter().any(|arrival| arrival.is_accepted()) => {
+            "the receiver never accepted it"
+        }
+        "dead" | "discarded" if !is_refused && !has_exhausted_retries(indexed, delivery_key) => {
             "the receiver never rejected it"
         }
         "dead" if delivery.reason.is_empty() => "records no reason",
-        "discarded" if !evidence.discarded.contains(delivery.delivery.as_str()) => {
+        "discarded" if !indexed.discarded.contains(delivery.delivery.as_str()) => {
             "no client asked to discard it"
         }
         // A delivery cannot legitimately be cancelled or expire, because no destination is removed during a run and
@@ -81,13 +88,13 @@ fn lost(evidence: &Evidence<'_>, event: &str, publish: &Publish, destination: &s
     };
     let state = &delivery.state;
     Some(format!(
-        "the cluster reports {event} as {state} at {destination}, but {why}"
+        "the cluster reports {event} as {state} at {destination}, but {reason}"
     ))
 }
 
 /// Whether the recorded attempts show that the delivery used up all of its retries and still failed.
-fn has_no_retries(evidence: &Evidence<'_>, way: Way<'_>) -> bool {
-    let last = evidence.attempts_of(way).last();
+fn has_exhausted_retries(indexed: &IndexedHistory<'_>, delivery_key: DeliveryKey<'_>) -> bool {
+    let last = indexed.delivery_attempts(delivery_key).last();
     last.is_some_and(|last| {
         !last.delivered && usize::try_from(last.number).is_ok_and(|number| number > RETRIES)
     })
@@ -95,15 +102,16 @@ fn has_no_retries(evidence: &Evidence<'_>, way: Way<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::rules::sound_history::{History, breaks};
+    use crate::rules::fixtures::{History, find_violations};
 
-    fn broken(doctor: impl FnOnce(&mut History)) -> Vec<String> {
-        breaks(&super::NothingLost, doctor)
+    fn violations_after(mutate: impl FnOnce(&mut History)) -> Vec<String> {
+        find_violations(&super::NoLossRule, mutate)
     }
 
     #[test]
-    fn an_acknowledged_event_that_nobody_knows_is_found() {
-        let found = broken(|history| history.deliveries.retain(|delivery| delivery.event != "evt_1"));
+    fn detects_missing_acknowledged_event() {
+        let found =
+            violations_after(|history| history.deliveries.retain(|delivery| delivery.event != "evt_1"));
 
         assert!(
             found[0].contains("evt_1") && found[0].contains("no delivery"),
@@ -112,15 +120,15 @@ mod tests {
     }
 
     #[test]
-    fn a_delivery_that_never_arrived_is_found() {
-        let found = broken(|history| history.arrivals.retain(|arrival| arrival.event != "evt_1"));
+    fn detects_delivery_that_never_arrived() {
+        let found = violations_after(|history| history.arrivals.retain(|arrival| arrival.event != "evt_1"));
 
         assert!(found[0].contains("never accepted"), "{found:?}");
     }
 
     #[test]
-    fn a_delivery_that_is_still_owed_when_nothing_moves_any_more_is_found() {
-        let found = broken(|history| {
+    fn detects_pending_delivery_after_stall() {
+        let found = violations_after(|history| {
             history.deliveries[0].state = "scheduled".to_owned();
             history.attempts.retain(|attempt| attempt.event != "evt_1");
             history.arrivals.retain(|arrival| arrival.event != "evt_1");
@@ -133,8 +141,8 @@ mod tests {
     }
 
     #[test]
-    fn an_event_that_was_refused_only_together_with_others_has_no_cause_to_die() {
-        let found = broken(|history| {
+    fn batch_rejection_does_not_justify_dead_letter() {
+        let found = violations_after(|history| {
             history.deliveries[0].state = "dead".to_owned();
             (history.arrivals[0].status, history.arrivals[0].together) = (Some(500), 12);
         });
@@ -143,9 +151,9 @@ mod tests {
     }
 
     #[test]
-    fn a_delivery_may_die_of_receivers_that_never_answered_in_time() {
+    fn timeouts_justify_dead_letter() {
         let died = |number| {
-            broken(|history| {
+            violations_after(|history| {
                 let delivery = &mut history.deliveries[0];
                 (delivery.state, delivery.reason) = ("dead".to_owned(), "attempts_exhausted".to_owned());
                 let attempt = &mut history.attempts[0];
@@ -158,22 +166,22 @@ mod tests {
     }
 
     #[test]
-    fn an_end_without_a_cause_is_found() {
-        for (state, why) in [
+    fn detects_unjustified_final_state() {
+        for (state, reason) in [
             ("dead", "never rejected"),
             ("discarded", "never rejected"),
             ("expired", "nothing in this run"),
             ("cancelled", "nothing in this run"),
         ] {
-            let found = broken(|history| history.deliveries[0].state = state.to_owned());
-            assert!(found[0].contains(why), "{found:?}");
+            let found = violations_after(|history| history.deliveries[0].state = state.to_owned());
+            assert!(found[0].contains(reason), "{found:?}");
         }
-        for (state, why) in [("dead", "no reason"), ("discarded", "no client asked")] {
-            let found = broken(|history| {
+        for (state, reason) in [("dead", "no reason"), ("discarded", "no client asked")] {
+            let found = violations_after(|history| {
                 history.deliveries[0].state = state.to_owned();
                 history.arrivals[0].status = Some(422);
             });
-            assert!(found[0].contains(why), "{found:?}");
+            assert!(found[0].contains(reason), "{found:?}");
         }
     }
 }

@@ -1,41 +1,43 @@
 //! Checks that nothing is sent to a paused destination.
 
-use crate::history::What;
-use crate::judge::{Evidence, Finding, IN_FLIGHT, Violation};
+use crate::checker::{IN_FLIGHT, IndexedHistory, RuleResult, Violation};
+use crate::history::CommandKind;
 use crate::rules::Rule;
 
 /// The rule that no attempt starts after a pause is acknowledged.
-pub(super) struct Paused;
+pub(super) struct PauseRule;
 
-impl Rule for Paused {
-    fn promise(&self) -> &'static str {
+impl Rule for PauseRule {
+    fn guarantee(&self) -> &'static str {
         "After a pause is acknowledged, nothing is sent to the destination until it is resumed"
     }
 
-    fn check(&self, evidence: &Evidence<'_>) -> Finding {
-        let history = evidence.history;
-        let mut finding = Finding::default();
+    fn check(&self, indexed: &IndexedHistory<'_>) -> RuleResult {
+        let history = indexed.history;
+        let mut finding = RuleResult::default();
         let pauses = history
-            .orders
+            .commands
             .iter()
-            .filter(|order| order.what == What::Pause && order.acknowledged);
+            .filter(|order| order.what == CommandKind::Pause && order.acknowledged);
         let mut number = 0;
         for pause in pauses {
             number += 1;
             let resumed = history
-                .orders
+                .commands
                 .iter()
                 .filter(|order| {
                     let same = (&order.tenant, &order.destination) == (&pause.tenant, &pause.destination);
-                    same && order.what == What::Resume && order.began >= pause.ended
+                    same && order.what == CommandKind::Resume && order.began >= pause.ended
                 })
                 .map(|order| order.began)
                 .min();
             let sent = history.arrivals.iter().filter(|arrival| {
-                let here = arrival.tenant == pause.tenant && arrival.destination == pause.destination;
-                here && arrival.at > pause.ended + IN_FLIGHT
+                let same_destination =
+                    arrival.tenant == pause.tenant && arrival.destination == pause.destination;
+                same_destination
+                    && arrival.at > pause.ended + IN_FLIGHT
                     && resumed.is_none_or(|resumed| arrival.at < resumed)
-                    && !evidence.had_stopped(arrival)
+                    && !indexed.was_sender_suspended(arrival)
             });
             for arrival in sent {
                 let text = format!(
@@ -46,57 +48,57 @@ impl Rule for Paused {
                 );
                 finding
                     .violations
-                    .push(Violation::of(&arrival.event, Some(arrival.at), text));
+                    .push(Violation::for_event(&arrival.event, Some(arrival.at), text));
             }
         }
-        finding.looked_at = Finding::of(number, "pause").looked_at;
+        finding.checked = RuleResult::new(number, "pause").checked;
         finding
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::history::{Fault, Order, What};
-    use crate::rules::sound_history::{History, breaks};
+    use crate::history::{CommandKind, DestinationCommand, FaultRecord};
+    use crate::rules::fixtures::{History, find_violations};
 
-    fn paused(history: &mut History) {
+    fn add_pause(history: &mut History) {
         let at = history.arrivals[0].at;
-        let order = |what, ended| Order {
+        let order = |kind, ended| DestinationCommand {
             began: ended,
             ended,
             tenant: "acme".to_owned(),
             destination: "orders".to_owned(),
-            what,
+            what: kind,
             acknowledged: true,
             deliveries: Vec::new(),
             secret: None,
         };
-        history.orders = vec![
-            order(What::Pause, at - 600_000),
-            order(What::Resume, at + 100_000),
+        history.commands = vec![
+            order(CommandKind::Pause, at - 600_000),
+            order(CommandKind::Resume, at + 100_000),
         ];
     }
 
     #[test]
-    fn a_request_after_a_pause_is_found() {
-        let found = breaks(&super::Paused, paused);
+    fn detects_request_after_pause() {
+        let found = find_violations(&super::PauseRule, add_pause);
 
         assert!(found[0].contains("600 ms after"), "{found:?}");
     }
 
     #[test]
-    fn what_was_under_way_may_end_and_so_may_what_stood_still() {
-        let resumed = breaks(&super::Paused, |history| {
-            paused(history);
-            history.orders[1].began -= 200_000;
+    fn allows_in_flight_and_suspended_requests() {
+        let resumed = find_violations(&super::PauseRule, |history| {
+            add_pause(history);
+            history.commands[1].began -= 200_000;
         });
-        let stopped = breaks(&super::Paused, |history| {
-            paused(history);
-            history.faults.push(Fault {
+        let stopped = find_violations(&super::PauseRule, |history| {
+            add_pause(history);
+            history.faults.push(FaultRecord {
                 began: 0,
                 ended: history.arrivals[0].at - 100,
                 stopped: vec![1],
-                ..Fault::default()
+                ..FaultRecord::default()
             });
         });
 

@@ -1,178 +1,186 @@
 //! Checks that the receivers' requests match the cluster's recorded attempts.
 
-use crate::history::{Arrival, Attempt};
-use crate::judge::{Evidence, Finding, Violation, Way, count};
+use crate::checker::{DeliveryKey, IndexedHistory, RuleResult, Violation, format_count};
+use crate::history::{AttemptRecord, EventArrival};
 use crate::rules::Rule;
 
 /// The rule that the cluster recorded an attempt for each request that a receiver got, and that a receiver got a
 /// request for each attempt that is recorded as successful.
-pub(super) struct Records;
+pub(super) struct AttemptRecordsRule;
 
-impl Rule for Records {
-    fn promise(&self) -> &'static str {
+impl Rule for AttemptRecordsRule {
+    fn guarantee(&self) -> &'static str {
         "Every request to a receiver is recorded unless its node died first, and every recorded success matches \
          a request"
     }
 
-    fn check(&self, evidence: &Evidence<'_>) -> Finding {
-        if !evidence.history.is_told() {
-            return Finding::default();
+    fn check(&self, indexed: &IndexedHistory<'_>) -> RuleResult {
+        if !indexed.history.has_final_state() {
+            return RuleResult::default();
         }
-        let mut finding = Finding::of(evidence.history.attempts.len(), "attempt");
-        for (way, arrivals) in &evidence.arrivals {
-            let attempts = evidence.attempts_of(*way);
+        let mut finding = RuleResult::new(indexed.history.attempts.len(), "attempt");
+        for (delivery_key, arrivals) in &indexed.arrivals {
+            let attempts = indexed.delivery_attempts(*delivery_key);
             let recorded: usize = attempts.iter().map(|attempt| 1 + attempt.refusals).sum();
             // Requests cannot be paired with recorded attempts one by one, so compare their numbers. Count only the
             // requests that the cluster must have recorded.
             let certain: Vec<_> = arrivals
                 .iter()
                 .filter(|arrival| {
-                    !evidence.may_lack_record(arrival) && !went_with_its_owner(arrival, arrivals)
+                    !indexed.may_lack_record(arrival) && !is_lost_in_owner_change(arrival, arrivals)
                 })
                 .collect();
             if let Some(arrival) = certain.get(recorded) {
-                let (_, destination, event) = way;
+                let (_, destination, event) = delivery_key;
                 let text = format!(
                     "{event} was sent to {destination} {}, with {} of them on record, although no fault affected the sender",
-                    count(arrivals.len(), "time"),
+                    format_count(arrivals.len(), "time"),
                     recorded
                 );
                 finding
                     .violations
-                    .push(Violation::of(event, Some(arrival.at), text));
+                    .push(Violation::for_event(event, Some(arrival.at), text));
             }
         }
-        for (way, attempts) in &evidence.attempts {
+        for (delivery_key, attempts) in &indexed.attempts {
             let delivered = attempts.iter().filter(|attempt| attempt.delivered).count();
-            let taken = evidence
-                .arrivals_of(*way)
+            let accepted = indexed
+                .delivery_arrivals(*delivery_key)
                 .iter()
-                .filter(|arrival| arrival.is_taken());
-            let taken = taken.count();
-            if delivered > taken {
-                let (_, destination, event) = way;
+                .filter(|arrival| arrival.is_accepted());
+            let accepted = accepted.count();
+            if delivered > accepted {
+                let (_, destination, event) = delivery_key;
                 let text = format!(
-                    "{event} has {delivered} successes recorded at {destination}, but the receiver accepted it {taken} times"
+                    "{event} has {delivered} successes recorded at {destination}, but the receiver accepted it {accepted} times"
                 );
-                finding.violations.push(Violation::of(event, None, text));
-            } else if let Some(text) = untrue(*way, attempts, evidence.arrivals_of(*way)) {
-                finding.violations.push(Violation::of(way.2, None, text));
+                finding.violations.push(Violation::for_event(event, None, text));
+            } else if let Some(text) =
+                describe_phantom_batch(*delivery_key, attempts, indexed.delivery_arrivals(*delivery_key))
+            {
+                finding
+                    .violations
+                    .push(Violation::for_event(delivery_key.2, None, text));
             }
         }
         finding
     }
 }
 
-/// Returns whether it is acceptable that the cluster has no record of the rejected batch `refused`. The shard's owner
+/// Returns whether it is acceptable that the cluster has no record of the rejected batch `rejected`. The shard's owner
 /// does not record a rejected batch until it records the event's next attempt. The record is therefore lost if another
 /// node makes that attempt, or has already delivered the event.
-fn went_with_its_owner(refused: &Arrival, arrivals: &[&Arrival]) -> bool {
-    let later = arrivals.iter().filter(|arrival| arrival.at > refused.at);
+fn is_lost_in_owner_change(rejected: &EventArrival, arrivals: &[&EventArrival]) -> bool {
+    let later = arrivals.iter().filter(|arrival| arrival.at > rejected.at);
     let mut until_attempt = later.scan(false, |over, arrival| {
         let next = (!*over).then_some(arrival);
-        *over |= !arrival.is_refused_together();
+        *over |= !arrival.is_rejected_in_batch();
         next
     });
-    let mut taken = arrivals.iter().filter(|arrival| arrival.is_taken());
-    refused.is_refused_together()
-        && (until_attempt.any(|arrival| arrival.sender != refused.sender)
-            || taken.any(|arrival| arrival.at < refused.at && arrival.sender != refused.sender))
+    let mut accepted = arrivals.iter().filter(|arrival| arrival.is_accepted());
+    rejected.is_rejected_in_batch()
+        && (until_attempt.any(|arrival| arrival.sender != rejected.sender)
+            || accepted.any(|arrival| arrival.at < rejected.at && arrival.sender != rejected.sender))
 }
 
 /// Checks that the receiver really got each batch that the event's recorded attempts mention. If it did not get one,
 /// returns a description of that batch.
-fn untrue((_, destination, event): Way<'_>, attempts: &[&Attempt], arrivals: &[&Arrival]) -> Option<String> {
+fn describe_phantom_batch(
+    (_, destination, event): DeliveryKey<'_>,
+    attempts: &[&AttemptRecord],
+    arrivals: &[&EventArrival],
+) -> Option<String> {
     let recorded: usize = attempts.iter().map(|attempt| attempt.refusals).sum();
-    let refused = arrivals.iter().filter(|arrival| arrival.is_refused_together());
-    let refused = refused.count();
-    if recorded > refused {
+    let rejected = arrivals.iter().filter(|arrival| arrival.is_rejected_in_batch());
+    let rejected = rejected.count();
+    if recorded > rejected {
         return Some(format!(
             "the cluster recorded {recorded} rejected batches for {event} at {destination}, but the receiver \
-             rejected only {refused}"
+             rejected only {rejected}"
         ));
     }
-    let taken: Vec<u32> = arrivals
+    let accepted: Vec<u32> = arrivals
         .iter()
-        .filter(|arrival| arrival.is_taken())
+        .filter(|arrival| arrival.is_accepted())
         .map(|arrival| arrival.together)
         .collect();
     let mut delivered = attempts.iter().filter(|attempt| attempt.delivered);
-    let other = delivered.find(|attempt| !taken.contains(&attempt.together))?;
+    let other = delivered.find(|attempt| !accepted.contains(&attempt.together))?;
     Some(format!(
         "{event} is recorded as delivered in a batch of {} events to {destination}, but arrived in batches of \
-         these sizes: {taken:?}",
+         these sizes: {accepted:?}",
         other.together
     ))
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::history::{End, Fault, Life};
-    use crate::rules::sound_history::{History, breaks, refused_before};
+    use crate::history::{FaultRecord, ProcessExit, ProcessLifetime};
+    use crate::rules::fixtures::{History, add_rejected_batch, find_violations};
 
     /// Adds a rejected batch that contains the first event, but leaves the batch out of the event's recorded attempt.
-    fn forget_the_batch(history: &mut History) {
-        refused_before(history);
+    fn add_unrecorded_batch(history: &mut History) {
+        add_rejected_batch(history);
         history.attempts[0].refusals = 0;
     }
 
-    fn broken(doctor: impl FnOnce(&mut History)) -> Vec<String> {
-        breaks(&super::Records, doctor)
+    fn violations_after(mutate: impl FnOnce(&mut History)) -> Vec<String> {
+        find_violations(&super::AttemptRecordsRule, mutate)
     }
 
-    fn forget(history: &mut History) {
+    fn remove_first_attempt(history: &mut History) {
         history.attempts.retain(|attempt| attempt.event != "evt_1");
     }
 
     #[test]
-    fn a_request_without_a_record_is_found() {
-        assert!(broken(forget)[0].contains("evt_1"));
+    fn detects_unrecorded_request() {
+        assert!(violations_after(remove_first_attempt)[0].contains("evt_1"));
     }
 
     /// Returns the violations for a history in which the first event has no recorded attempt and its sender was killed.
     /// `at` computes the time of the kill from the time at which the event arrived.
-    fn killed(at: impl Fn(u64) -> u64) -> Vec<String> {
-        broken(|history| {
-            forget(history);
+    fn violations_after_kill(at: impl Fn(u64) -> u64) -> Vec<String> {
+        violations_after(|history| {
+            remove_first_attempt(history);
             let at = at(history.arrivals[0].at);
-            history.faults.push(Fault {
+            history.faults.push(FaultRecord {
                 began: at,
                 ended: at + 1_000,
-                ..Fault::default()
+                ..FaultRecord::default()
             });
-            history.lives.push(Life {
+            history.lifetimes.push(ProcessLifetime {
                 node: 1,
                 began: 0,
                 ended: at,
-                end: End::Killed,
+                end: ProcessExit::Killed,
             });
         })
     }
 
     #[test]
-    fn a_node_that_died_at_once_may_leave_no_record() {
-        assert_eq!(killed(|arrived| arrived + 1_000), [""; 0]);
+    fn killed_node_may_omit_record() {
+        assert_eq!(violations_after_kill(|arrived| arrived + 1_000), [""; 0]);
     }
 
     #[test]
-    fn so_may_one_whose_request_was_read_after_its_death() {
-        assert_eq!(killed(|arrived| arrived - 8_000), [""; 0]);
+    fn request_read_after_kill_needs_no_record() {
+        assert_eq!(violations_after_kill(|arrived| arrived - 8_000), [""; 0]);
         assert_eq!(
-            killed(|arrived| arrived - 1_100_000).len(),
+            violations_after_kill(|arrived| arrived - 1_100_000).len(),
             1,
             "the next process sent it"
         );
     }
 
     #[test]
-    fn a_node_that_lived_on_has_to() {
-        let found = broken(|history| {
-            forget(history);
-            history.lives.push(Life {
+    fn surviving_node_must_record_attempt() {
+        let found = violations_after(|history| {
+            remove_first_attempt(history);
+            history.lifetimes.push(ProcessLifetime {
                 node: 1,
                 began: 0,
                 ended: 60_000_000,
-                end: End::Killed,
+                end: ProcessExit::Killed,
             });
         });
 
@@ -180,22 +188,22 @@ mod tests {
     }
 
     #[test]
-    fn a_success_without_a_request_is_found() {
-        let found = broken(|history| history.arrivals.retain(|arrival| arrival.event != "evt_1"));
+    fn detects_success_without_request() {
+        let found = violations_after(|history| history.arrivals.retain(|arrival| arrival.event != "evt_1"));
 
         assert!(found[0].contains("1 successes"), "{found:?}");
     }
 
     #[test]
-    fn a_refused_batch_stands_in_the_record_of_the_next_attempt_or_is_found() {
-        assert_eq!(broken(refused_before), [""; 0]);
-        assert!(broken(forget_the_batch)[0].contains("1 of them on record"));
+    fn rejected_batch_must_be_recorded() {
+        assert_eq!(violations_after(add_rejected_batch), [""; 0]);
+        assert!(violations_after(add_unrecorded_batch)[0].contains("1 of them on record"));
     }
 
     #[test]
-    fn it_is_gone_where_the_event_had_arrived_through_another_node() {
-        let found = broken(|history| {
-            forget_the_batch(history);
+    fn batch_record_optional_if_delivered_elsewhere() {
+        let found = violations_after(|history| {
+            add_unrecorded_batch(history);
             let last = history.arrivals.len() - 1;
             history.arrivals[last].at += 10_000;
             history.arrivals[0].sender = Some(2);
@@ -205,9 +213,9 @@ mod tests {
     }
 
     #[test]
-    fn it_went_with_its_owner_where_another_node_made_that_attempt() {
-        let found = broken(|history| {
-            forget_the_batch(history);
+    fn batch_record_optional_after_owner_change() {
+        let found = violations_after(|history| {
+            add_unrecorded_batch(history);
             history.arrivals[0].sender = Some(2);
         });
 
@@ -215,11 +223,11 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_on_record_that_never_came_is_found() {
-        let refused = broken(|history| history.attempts[0].refusals = 1);
-        let delivered = broken(|history| history.attempts[0].together = 12);
+    fn detects_recorded_batch_never_received() {
+        let rejected = violations_after(|history| history.attempts[0].refusals = 1);
+        let delivered = violations_after(|history| history.attempts[0].together = 12);
 
-        assert!(refused[0].contains("1 rejected batches"), "{refused:?}");
+        assert!(rejected[0].contains("1 rejected batches"), "{rejected:?}");
         assert!(delivered[0].contains("batch of 12"), "{delivered:?}");
     }
 }

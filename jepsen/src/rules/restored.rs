@@ -1,37 +1,41 @@
 //! Checks that backups are complete, and that a restored cluster sends nothing.
 
-use crate::history::{Micros, NotRestored, RESTORED_NODE, Restored};
-use crate::judge::{Evidence, Finding, Violation, count};
+use crate::checker::{IndexedHistory, RuleResult, Violation, format_count};
+use crate::history::{Micros, RESTORED_NODE, RestoreError, RestoredData};
 use crate::rules::Rule;
 
 /// The rule that each restore succeeds, and that the restored cluster contacts no receiver. The restored cluster must
 /// also have an exact copy of every event from before the backup.
-pub(super) struct Restores;
+pub(super) struct RestoreRule;
 
-impl Rule for Restores {
-    fn promise(&self) -> &'static str {
+impl Rule for RestoreRule {
+    fn guarantee(&self) -> &'static str {
         "A cluster restored from a backup has every event that was acknowledged before the backup began, and \
          sends nothing to receivers"
     }
 
-    fn check(&self, evidence: &Evidence<'_>) -> Finding {
-        let history = evidence.history;
-        let mut finding = Finding::of(history.restores.len(), "restore");
+    fn check(&self, indexed: &IndexedHistory<'_>) -> RuleResult {
+        let history = indexed.history;
+        let mut finding = RuleResult::new(history.restores.len(), "restore");
         let mut waiting = 0;
         for restore in &history.restores {
-            let began = restore.backup_began;
+            let started_at = restore.backup_began;
             match &restore.found {
                 Ok(found) => {
                     waiting += found.waiting;
-                    finding.violations.extend(missing(evidence, began, found));
+                    finding
+                        .violations
+                        .extend(find_missing_events(indexed, started_at, found));
                 }
-                Err(NotRestored::Failed(why)) => {
-                    let text = format!("a backup could not be restored: {why}");
-                    finding.violations.push(Violation::general(Some(began), text));
+                Err(RestoreError::Failed(reason)) => {
+                    let text = format!("a backup could not be restored: {reason}");
+                    finding
+                        .violations
+                        .push(Violation::without_event(Some(started_at), text));
                 }
-                Err(NotRestored::Unknown(why)) => {
-                    finding.untold.push(format!("a backup was not checked: {why}"))
-                }
+                Err(RestoreError::Unknown(reason)) => finding
+                    .inconclusive
+                    .push(format!("a backup was not checked: {reason}")),
             }
         }
         for arrival in &history.arrivals {
@@ -42,30 +46,34 @@ impl Rule for Restores {
                 );
                 finding
                     .violations
-                    .push(Violation::of(&arrival.event, Some(arrival.at), text));
+                    .push(Violation::for_event(&arrival.event, Some(arrival.at), text));
             }
         }
-        if let Some(looked_at) = &mut finding.looked_at {
-            looked_at.push_str(&format!(" with {} waiting", count(waiting, "delivery")));
+        if let Some(checked) = &mut finding.checked {
+            checked.push_str(&format!(" with {} waiting", format_count(waiting, "delivery")));
         }
         finding
     }
 }
 
-fn missing(evidence: &Evidence<'_>, began: Micros, found: &Restored) -> Vec<Violation> {
-    let earlier = evidence
+fn find_missing_events(
+    indexed: &IndexedHistory<'_>,
+    started_at: Micros,
+    found: &RestoredData,
+) -> Vec<Violation> {
+    let earlier = indexed
         .accepted
         .iter()
-        .filter(|(_, publish)| publish.ended < began);
+        .filter(|(_, publish)| publish.ended < started_at);
     let missing = earlier.filter_map(|(event, publish)| {
-        let wrong = match found.events.get(*event) {
+        let problem = match found.events.get(*event) {
             Some(body) if *body == publish.body => return None,
             Some(_) => "has a different payload in the backup",
             None => "is missing from the backup",
         };
-        let before = (began - publish.ended) / 1000;
-        let text = format!("{event} was acknowledged {before} ms before a backup began, but {wrong}");
-        Some(Violation::of(event, Some(began), text))
+        let before = (started_at - publish.ended) / 1000;
+        let text = format!("{event} was acknowledged {before} ms before a backup began, but {problem}");
+        Some(Violation::for_event(event, Some(started_at), text))
     });
     missing.collect()
 }
@@ -73,34 +81,34 @@ fn missing(evidence: &Evidence<'_>, began: Micros, found: &Restored) -> Vec<Viol
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::Restore;
-    use crate::judge::{Verdict, judge};
-    use crate::rules::sound_history::{breaks, sound};
+    use crate::checker::{Verdict, check_history};
+    use crate::history::RestoreRecord;
+    use crate::rules::fixtures::{find_violations, valid_history};
 
-    /// Returns a `Restore` record with the result `found`. Its backup began while the third event was being published.
-    fn restore(found: Result<Restored, NotRestored>) -> Restore {
-        Restore {
-            backup_began: sound().publishes[2].began + 1,
+    /// Returns a `RestoreRecord` record with the result `found`. Its backup began while the third event was being published.
+    fn restore_record(found: Result<RestoredData, RestoreError>) -> RestoreRecord {
+        RestoreRecord {
+            backup_began: valid_history().publishes[2].began + 1,
             found,
         }
     }
 
-    fn judged(events: &[(&str, &str)]) -> Vec<String> {
+    fn check_restored_events(events: &[(&str, &str)]) -> Vec<String> {
         let events = events
             .iter()
             .map(|&(event, body)| (event.into(), body.into()))
             .collect();
-        breaks(&Restores, |history| {
+        find_violations(&RestoreRule, |history| {
             history
                 .restores
-                .push(restore(Ok(Restored { events, waiting: 1 })))
+                .push(restore_record(Ok(RestoredData { events, waiting: 1 })))
         })
     }
 
     #[test]
-    fn an_earlier_event_that_is_missing_or_changed_is_found_and_later_ones_may_be_missing() {
-        let whole = judged(&[("evt_1", "body-1"), ("evt_2", "body-2")]);
-        let found = judged(&[("evt_1", "other")]);
+    fn backup_must_hold_all_earlier_events() {
+        let whole = check_restored_events(&[("evt_1", "body-1"), ("evt_2", "body-2")]);
+        let found = check_restored_events(&[("evt_1", "other")]);
 
         assert_eq!(whole, [""; 0]);
         assert!(found[0].contains("different payload"), "{found:?}");
@@ -108,8 +116,8 @@ mod tests {
     }
 
     #[test]
-    fn a_request_of_a_restored_cluster_is_found() {
-        let found = breaks(&Restores, |history| {
+    fn detects_request_from_restored_cluster() {
+        let found = find_violations(&RestoreRule, |history| {
             history.arrivals[0].sender = Some(RESTORED_NODE)
         });
 
@@ -117,15 +125,15 @@ mod tests {
     }
 
     #[test]
-    fn a_restore_that_fails_breaks_the_promise_and_one_that_is_too_slow_proves_nothing() {
-        let verdict = |why| {
-            let mut history = sound();
-            history.restores.push(restore(Err(why)));
-            judge(&history).verdict
+    fn failed_restore_invalid_slow_one_unknown() {
+        let verdict = |reason| {
+            let mut history = valid_history();
+            history.restores.push(restore_record(Err(reason)));
+            check_history(&history).verdict
         };
 
-        let failed = verdict(NotRestored::Failed("damaged".to_owned()));
-        let slow = verdict(NotRestored::Unknown("slow".to_owned()));
+        let failed = verdict(RestoreError::Failed("damaged".to_owned()));
+        let slow = verdict(RestoreError::Unknown("slow".to_owned()));
 
         assert_eq!(failed, Verdict::Invalid);
         assert!(matches!(slow, Verdict::Unknown(_)), "{slow:?}");

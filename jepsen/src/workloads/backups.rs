@@ -9,12 +9,12 @@ use async_trait::async_trait;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::chance::Chance;
-use crate::drill::Drill;
+use crate::context::{RunContext, print_progress};
 use crate::eventually::poll;
-use crate::history::{Micros, NotRestored, Record, Restore};
+use crate::history::{HistoryRecord, Micros, RestoreError, RestoreRecord};
+use crate::restore_drill::RestoreDrill;
+use crate::rng::SeededRng;
 use crate::workloads::Workload;
-use crate::world::{World, say};
 
 /// The range of the pause between backups. A fifth of the run's elapsed time is added to each pause, because each
 /// restore reads all events and so takes longer as the run continues.
@@ -23,71 +23,79 @@ const PAUSE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(4)];
 const BACKED_UP_WITHIN: Duration = Duration::from_secs(60);
 
 /// Creates and restores backups.
-pub(super) struct Backups;
+pub(super) struct BackupWorkload;
 
 #[async_trait]
-impl Workload for Backups {
+impl Workload for BackupWorkload {
     fn name(&self) -> &'static str {
         "backups"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "creates backups through random nodes, and restores them alongside the live cluster"
     }
 
-    async fn run(&self, world: Arc<World>, mut chance: Chance, stop: CancellationToken) {
+    async fn run(&self, context: Arc<RunContext>, mut rng: SeededRng, stop: CancellationToken) {
         // Skip this workload if the nodes run two versions of Pushrail, because the older version may not support
         // backups.
-        let [program] = world.cluster.programs() else {
+        let [program] = context.cluster.programs() else {
             return;
         };
-        let drill = Drill::new(program, world.cluster.surroundings());
+        let drill = RestoreDrill::new(program, context.cluster.environment());
         let mut newest = None;
         loop {
-            let pause = chance.between(PAUSE[0], PAUSE[1]) + Duration::from_micros(world.recorder.now() / 5);
+            let pause =
+                rng.duration_between(PAUSE[0], PAUSE[1]) + Duration::from_micros(context.recorder.now() / 5);
             if stop.run_until_cancelled(sleep(pause)).await.is_none() {
                 break;
             }
-            match back_up(&world, &drill, chance.split()).await {
-                Ok(began) => newest = Some(began),
-                Err(why) => say(&world.recorder, &format!("backups: {why}")),
+            match back_up(&context, &drill, rng.fork()).await {
+                Ok(started_at) => newest = Some(started_at),
+                Err(reason) => print_progress(&context.recorder, &format!("backups: {reason}")),
             }
-            if let Some(began) = newest {
-                restore(&world, &drill, began).await;
+            if let Some(started_at) = newest {
+                restore_and_record(&context, &drill, started_at).await;
             }
         }
-        if newest.is_some() || world.has_failed() {
+        if newest.is_some() || context.has_failed() {
             return;
         }
-        match poll(BACKED_UP_WITHIN, || back_up(&world, &drill, chance.split())).await {
-            Ok(began) => restore(&world, &drill, began).await,
-            Err(why) => world.recorder.write(&Record::Restore(Restore {
-                backup_began: world.recorder.now(),
-                found: Err(NotRestored::Unknown(why)),
+        match poll(BACKED_UP_WITHIN, || back_up(&context, &drill, rng.fork())).await {
+            Ok(started_at) => restore_and_record(&context, &drill, started_at).await,
+            Err(reason) => context.recorder.write(&HistoryRecord::Restore(RestoreRecord {
+                backup_began: context.recorder.now(),
+                found: Err(RestoreError::Unknown(reason)),
             })),
         }
     }
 }
 
 /// Creates a backup through a random node, and returns when it began.
-async fn back_up(world: &World, drill: &Drill<'_>, mut chance: Chance) -> Result<Micros, String> {
-    let node = chance.pick(&world.cluster.ids());
+async fn back_up(
+    context: &RunContext,
+    drill: &RestoreDrill<'_>,
+    mut rng: SeededRng,
+) -> Result<Micros, String> {
+    let node = rng.pick(&context.cluster.ids());
     let node = node
-        .and_then(|id| world.cluster.addresses(id))
+        .and_then(|id| context.cluster.addresses(id))
         .ok_or("no node is available to create the backup")?;
-    let began = world.recorder.now();
-    drill.back_up(&node.client).await.map_err(|why| why.to_string())?;
-    Ok(began)
+    let started_at = context.recorder.now();
+    drill
+        .back_up(&node.client)
+        .await
+        .map_err(|reason| reason.to_string())?;
+    Ok(started_at)
 }
 
-async fn restore(world: &World, drill: &Drill<'_>, backup_began: Micros) {
+async fn restore_and_record(context: &RunContext, drill: &RestoreDrill<'_>, backup_began: Micros) {
     let found = drill.restore().await;
     let line = match &found {
         Ok(found) => format!("backups: {} events restored", found.events.len()),
-        Err(why) => format!("backups: {why}"),
+        Err(reason) => format!("backups: {reason}"),
     };
-    say(&world.recorder, &line);
-    world
+    print_progress(&context.recorder, &line);
+    context
         .recorder
-        .write(&Record::Restore(Restore { backup_began, found }));
+        .write(&HistoryRecord::Restore(RestoreRecord { backup_began, found }));
 }

@@ -10,38 +10,38 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::chance::Chance;
-use crate::history::{self, Answer, Record};
-use crate::plan::{EVENT_TYPES, TENANTS, UNFIT};
-use crate::recorder::hash;
+use crate::context::{AckedEvent, RunContext};
+use crate::history::{self, HistoryRecord, PublishOutcome};
+use crate::plan::{EVENT_TYPES, REJECTED_EVENT_TYPE, TENANTS};
+use crate::recorder::payload_hash;
+use crate::rng::SeededRng;
 use crate::workloads::Workload;
-use crate::world::{Known, World};
 
 /// The maximum number of calls in flight. Calls accumulate while there is no leader.
-const OPEN_MAX: usize = 2_000;
+const IN_FLIGHT_MAX: usize = 2_000;
 /// How long the workload keeps trying to publish one event before it gives up.
-const GIVES_UP: Duration = Duration::from_secs(120);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(120);
 /// The delay before a failed publish call is retried.
 const PAUSE: Duration = Duration::from_millis(200);
-/// One in this many events has the type `UNFIT`, which table receivers reject. The share is small, so that most batches
+/// One in this many events has the type `REJECTED_EVENT_TYPE`, which table receivers reject. The share is small, so that most batches
 /// contain at most one such event.
-const UNFIT_IN: u32 = 50;
+const REJECTED_ONE_IN: u32 = 50;
 
 /// Publishes events.
-pub(super) struct Publish;
+pub(super) struct PublishWorkload;
 
 #[async_trait]
-impl Workload for Publish {
+impl Workload for PublishWorkload {
     fn name(&self) -> &'static str {
         "publish"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "publishes events through random nodes, with and without idempotency keys, and retries when safe"
     }
 
-    async fn run(&self, world: Arc<World>, mut chance: Chance, stop: CancellationToken) {
-        let mut pace = tokio::time::interval(Duration::from_secs(1) / world.rate.max(1));
+    async fn run(&self, context: Arc<RunContext>, mut rng: SeededRng, stop: CancellationToken) {
+        let mut pace = tokio::time::interval(Duration::from_secs(1) / context.rate.max(1));
         pace.set_missed_tick_behavior(MissedTickBehavior::Burst);
         let mut open = JoinSet::new();
         for number in 0_u64.. {
@@ -50,9 +50,9 @@ impl Workload for Publish {
                 () = stop.cancelled() => break,
             }
             while open.try_join_next().is_some() {}
-            if open.len() < OPEN_MAX {
-                let event = event(number, &mut chance);
-                open.spawn(publish(Arc::clone(&world), event, chance.split()));
+            if open.len() < IN_FLIGHT_MAX {
+                let event = random_event(number, &mut rng);
+                open.spawn(publish_with_retries(Arc::clone(&context), event, rng.fork()));
             }
         }
         open.join_all().await;
@@ -60,24 +60,24 @@ impl Workload for Publish {
 }
 
 /// Returns a random event with a unique payload.
-fn event(number: u64, chance: &mut Chance) -> v1::NewEvent {
-    let length = if chance.one_in(50) {
-        chance.below(50_000)
+fn random_event(number: u64, rng: &mut SeededRng) -> v1::NewEvent {
+    let length = if rng.one_in(50) {
+        rng.index_below(50_000)
     } else {
-        chance.below(500)
+        rng.index_below(500)
     };
     let text = "é".repeat(length / 2);
-    let event_type = if chance.one_in(UNFIT_IN) {
-        UNFIT
+    let event_type = if rng.one_in(REJECTED_ONE_IN) {
+        REJECTED_EVENT_TYPE
     } else {
-        chance.pick(&EVENT_TYPES).unwrap_or_default()
+        rng.pick(&EVENT_TYPES).unwrap_or_default()
     };
     v1::NewEvent {
-        tenant: chance.pick(&TENANTS).unwrap_or_default().to_owned(),
+        tenant: rng.pick(&TENANTS).unwrap_or_default().to_owned(),
         event_type: event_type.to_owned(),
         content_type: "application/json".to_owned(),
         payload: format!(r#"{{"number":{number},"text":"{text}"}}"#).into(),
-        idempotency_key: if chance.one_in(2) {
+        idempotency_key: if rng.one_in(2) {
             format!("key-{number}")
         } else {
             String::new()
@@ -88,67 +88,73 @@ fn event(number: u64, chance: &mut Chance) -> v1::NewEvent {
 
 /// Publishes an event, and retries until it is accepted. However, if the event has no idempotency key and a call may or
 /// may not have succeeded, the call is not retried, because that could create a duplicate.
-async fn publish(world: Arc<World>, event: v1::NewEvent, mut chance: Chance) {
+async fn publish_with_retries(context: Arc<RunContext>, event: v1::NewEvent, mut rng: SeededRng) {
     let keyed = !event.idempotency_key.is_empty();
-    let began = Instant::now();
-    while began.elapsed() < GIVES_UP {
-        match call(&world, &event, &mut chance).await {
-            Some(Answer::Accepted { .. }) => {
-                world.count_published();
-                if keyed && chance.one_in(20) {
-                    call(&world, &event, &mut chance).await;
+    let started_at = Instant::now();
+    while started_at.elapsed() < RETRY_TIMEOUT {
+        match publish_once(&context, &event, &mut rng).await {
+            Some(PublishOutcome::Accepted { .. }) => {
+                context.count_published();
+                if keyed && rng.one_in(20) {
+                    publish_once(&context, &event, &mut rng).await;
                 }
                 return;
             }
-            Some(Answer::Unknown(_)) if !keyed => return,
-            Some(Answer::Unknown(_) | Answer::Refused(_)) | None => sleep(PAUSE).await,
+            Some(PublishOutcome::Unknown(_)) if !keyed => return,
+            Some(PublishOutcome::Unknown(_) | PublishOutcome::Refused(_)) | None => sleep(PAUSE).await,
         }
     }
 }
 
 /// Publishes an event through a random node, once, and records the call in the history.
-async fn call(world: &World, event: &v1::NewEvent, chance: &mut Chance) -> Option<Answer> {
-    let (node, client) = world.cluster.any(chance)?;
+async fn publish_once(
+    context: &RunContext,
+    event: &v1::NewEvent,
+    rng: &mut SeededRng,
+) -> Option<PublishOutcome> {
+    let (node, client) = context.cluster.random_client(rng)?;
     let request = v1::PublishRequest {
         event: Some(event.clone()),
     };
-    let body = hash(&event.payload);
-    let began = world.recorder.now();
-    let answered = client.publish(request).await;
-    let ended = world.recorder.now();
-    let answer = match answered {
-        Ok(answered) => {
-            let receipt = answered.receipt.unwrap_or_default();
-            world.acknowledged(Known {
+    let body = payload_hash(&event.payload);
+    let started_at = context.recorder.now();
+    let result = client.publish(request).await;
+    let ended = context.recorder.now();
+    let response = match result {
+        Ok(published) => {
+            let receipt = published.receipt.unwrap_or_default();
+            context.record_ack(AckedEvent {
                 tenant: event.tenant.clone(),
                 event: receipt.event.clone(),
                 body: body.clone(),
                 token: receipt.token,
             });
-            Answer::Accepted {
+            PublishOutcome::Accepted {
                 event: receipt.event,
                 duplicate: receipt.duplicate,
                 deliveries: receipt.deliveries,
             }
         }
-        Err(error) => refusal(&error),
+        Err(error) => error_outcome(&error),
     };
-    world.recorder.write(&Record::Publish(history::Publish {
-        began,
-        ended,
-        node,
-        tenant: event.tenant.clone(),
-        event_type: event.event_type.clone(),
-        key: Some(event.idempotency_key.clone()).filter(|key| !key.is_empty()),
-        body,
-        answer: answer.clone(),
-    }));
-    Some(answer)
+    context
+        .recorder
+        .write(&HistoryRecord::Publish(history::PublishCall {
+            began: started_at,
+            ended,
+            node,
+            tenant: event.tenant.clone(),
+            event_type: event.event_type.clone(),
+            key: Some(event.idempotency_key.clone()).filter(|key| !key.is_empty()),
+            body,
+            answer: response.clone(),
+        }));
+    Some(response)
 }
 
-fn refusal(error: &ClientError) -> Answer {
+fn error_outcome(error: &ClientError) -> PublishOutcome {
     match error.accepted() {
-        Some(Accepted::No) => Answer::Refused(error.to_string()),
-        Some(Accepted::Unknown) | None => Answer::Unknown(error.to_string()),
+        Some(Accepted::No) => PublishOutcome::Refused(error.to_string()),
+        Some(Accepted::Unknown) | None => PublishOutcome::Unknown(error.to_string()),
     }
 }

@@ -9,12 +9,12 @@ use pushrail_api::{Client, ClientError, v1};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::chance::Chance;
-use crate::history::{Level, Read, Record, Saw};
+use crate::context::{AckedEvent, RunContext};
+use crate::history::{ConsistencyLevel, HistoryRecord, ReadCall, ReadOutcome};
 use crate::plan::{LEDGER, TENANTS};
-use crate::recorder::hash;
+use crate::recorder::payload_hash;
+use crate::rng::SeededRng;
 use crate::workloads::Workload;
-use crate::world::{Known, World};
 
 /// The number of concurrent readers. Several are needed so that reads continue while some readers wait for a node that
 /// is down.
@@ -23,72 +23,76 @@ const READERS: usize = 6;
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Reads events and destinations.
-pub(super) struct Reads;
+pub(super) struct ReadWorkload;
 
 #[async_trait]
-impl Workload for Reads {
+impl Workload for ReadWorkload {
     fn name(&self) -> &'static str {
         "reads"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "reads events and destinations at each consistency level, from every node"
     }
 
-    async fn run(&self, world: Arc<World>, mut chance: Chance, stop: CancellationToken) {
-        let readers = (0..READERS).map(|_| read(&world, chance.split(), &stop));
+    async fn run(&self, context: Arc<RunContext>, mut rng: SeededRng, stop: CancellationToken) {
+        let readers = (0..READERS).map(|_| run_reader(&context, rng.fork(), &stop));
         join_all(readers.collect::<Vec<_>>()).await;
     }
 }
 
 /// Runs one reader.
-async fn read(world: &World, mut chance: Chance, stop: &CancellationToken) {
+async fn run_reader(context: &RunContext, mut rng: SeededRng, stop: &CancellationToken) {
     while timeout(PAUSE, stop.cancelled()).await.is_err() {
-        let known = world.any_known(&mut chance);
-        let (Some((node, client)), Some(known)) = (world.cluster.any(&mut chance), known) else {
+        let acked = context.random_acked_event(&mut rng);
+        let (Some((node, client)), Some(acked)) = (context.cluster.random_client(&mut rng), acked) else {
             continue;
         };
-        let levels = [Level::Local, Level::AtLeast, Level::Linearizable];
-        let level = chance.pick(&levels).unwrap_or(Level::Local);
-        let tenant = if chance.one_in(4) {
-            chance.pick(&TENANTS)
-        } else {
-            None
+        let levels = [
+            ConsistencyLevel::Local,
+            ConsistencyLevel::AtLeast,
+            ConsistencyLevel::Linearizable,
+        ];
+        let level = rng.pick(&levels).unwrap_or(ConsistencyLevel::Local);
+        let tenant = if rng.one_in(4) { rng.pick(&TENANTS) } else { None };
+        let started_at = context.recorder.now();
+        let outcome = match tenant {
+            Some(tenant) => read_destination(&client, tenant).await,
+            None => read_event(&client, &acked, level).await,
         };
-        let began = world.recorder.now();
-        let saw = match tenant {
-            Some(tenant) => destination(&client, tenant).await,
-            None => event(&client, &known, level).await,
-        };
-        world.recorder.write(&Record::Read(Read {
-            began,
-            ended: world.recorder.now(),
+        context.recorder.write(&HistoryRecord::Read(ReadCall {
+            began: started_at,
+            ended: context.recorder.now(),
             node,
             level: if tenant.is_some() {
-                Level::Linearizable
+                ConsistencyLevel::Linearizable
             } else {
                 level
             },
-            tenant: tenant.map_or(known.tenant, str::to_owned),
-            saw: saw.unwrap_or_else(|error| Saw::Nothing(error.to_string())),
+            tenant: tenant.map_or(acked.tenant, str::to_owned),
+            saw: outcome.unwrap_or_else(|error| ReadOutcome::Nothing(error.to_string())),
         }));
     }
 }
 
-async fn event(client: &Client, known: &Known, level: Level) -> Result<Saw, ClientError> {
+async fn read_event(
+    client: &Client,
+    acked: &AckedEvent,
+    level: ConsistencyLevel,
+) -> Result<ReadOutcome, ClientError> {
     let request = v1::GetEventRequest {
-        tenant: known.tenant.clone(),
-        event: known.event.clone(),
-        consistency: Some(consistency(level, &known.token)),
+        tenant: acked.tenant.clone(),
+        event: acked.event.clone(),
+        consistency: Some(to_api_consistency(level, &acked.token)),
     };
     let found = match client.get_event(request).await {
-        Ok(answer) => Some(hash(&answer.event.unwrap_or_default().payload)),
+        Ok(response) => Some(payload_hash(&response.event.unwrap_or_default().payload)),
         Err(error) if is_not_found(&error) => None,
         Err(error) => return Err(error),
     };
-    Ok(Saw::Event {
-        event: known.event.clone(),
-        published: known.body.clone(),
+    Ok(ReadOutcome::Event {
+        event: acked.event.clone(),
+        published: acked.body.clone(),
         found,
     })
 }
@@ -99,30 +103,30 @@ fn is_not_found(error: &ClientError) -> bool {
         .is_some_and(|status| status.code() == tonic::Code::NotFound)
 }
 
-async fn destination(client: &Client, tenant: &str) -> Result<Saw, ClientError> {
+async fn read_destination(client: &Client, tenant: &str) -> Result<ReadOutcome, ClientError> {
     let request = v1::GetDestinationRequest {
         tenant: tenant.to_owned(),
         destination: LEDGER.to_owned(),
-        consistency: Some(consistency(Level::Linearizable, "")),
+        consistency: Some(to_api_consistency(ConsistencyLevel::Linearizable, "")),
     };
     let found = client
         .get_destination(request)
         .await?
         .destination
         .unwrap_or_default();
-    Ok(Saw::Destination {
+    Ok(ReadOutcome::Destination {
         paused: found.state() == v1::DestinationState::Paused,
         destination: found.destination,
     })
 }
 
-fn consistency(level: Level, token: &str) -> v1::Consistency {
+fn to_api_consistency(level: ConsistencyLevel, token: &str) -> v1::Consistency {
     use v1::consistency::{Level as Wanted, Linearizable, Local};
     v1::Consistency {
         level: Some(match level {
-            Level::Local => Wanted::Local(Local {}),
-            Level::AtLeast => Wanted::AtLeast(token.to_owned()),
-            Level::Linearizable => Wanted::Linearizable(Linearizable {}),
+            ConsistencyLevel::Local => Wanted::Local(Local {}),
+            ConsistencyLevel::AtLeast => Wanted::AtLeast(token.to_owned()),
+            ConsistencyLevel::Linearizable => Wanted::Linearizable(Linearizable {}),
         }),
     }
 }

@@ -8,101 +8,101 @@ use pushrail_api::{Client, ClientError, random_id, v1};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::chance::Chance;
-use crate::history::{Order, Record, What};
+use crate::context::RunContext;
+use crate::history::{CommandKind, DestinationCommand, HistoryRecord};
 use crate::plan::{LEDGER, TENANTS};
+use crate::rng::SeededRng;
 use crate::workloads::Workload;
-use crate::world::World;
 
 /// The delay before an unacknowledged command is retried.
 const PAUSE: Duration = Duration::from_millis(200);
 /// How long a command is retried. This is longer than any period in which the cluster has no majority.
-const GIVES_UP: Duration = Duration::from_secs(120);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long Pushrail keeps signing with the previous secret after a rotation. The receiver only learns the new secret
 /// from the response to the rotation, so this time must be longer than that response can take to arrive.
 const OVERLAP_SECONDS: i64 = 60;
 
 /// Pauses and resumes destinations, and rotates their secrets.
-pub(super) struct Settings;
+pub(super) struct SettingsWorkload;
 
 #[async_trait]
-impl Workload for Settings {
+impl Workload for SettingsWorkload {
     fn name(&self) -> &'static str {
         "settings"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "pauses and resumes destinations, and rotates their secrets"
     }
 
-    async fn run(&self, world: Arc<World>, mut chance: Chance, stop: CancellationToken) {
+    async fn run(&self, context: Arc<RunContext>, mut rng: SeededRng, stop: CancellationToken) {
         while !stop.is_cancelled() {
-            let tenant = chance.pick(&TENANTS).unwrap_or_default();
-            if chance.one_in(4) {
-                order(&world, tenant, What::Rotate).await;
+            let tenant = rng.pick(&TENANTS).unwrap_or_default();
+            if rng.one_in(4) {
+                send_with_retries(&context, tenant, CommandKind::Rotate).await;
             } else {
-                order(&world, tenant, What::Pause).await;
-                rest(&mut chance, &stop, 500, 3_000).await;
-                order(&world, tenant, What::Resume).await;
+                send_with_retries(&context, tenant, CommandKind::Pause).await;
+                sleep_random(&mut rng, &stop, 500, 3_000).await;
+                send_with_retries(&context, tenant, CommandKind::Resume).await;
             }
-            rest(&mut chance, &stop, 200, 1_000).await;
+            sleep_random(&mut rng, &stop, 200, 1_000).await;
         }
     }
 }
 
-async fn rest(chance: &mut Chance, stop: &CancellationToken, least: u64, most: u64) {
-    let rest = chance.between(Duration::from_millis(least), Duration::from_millis(most));
+async fn sleep_random(rng: &mut SeededRng, stop: &CancellationToken, min_ms: u64, max_ms: u64) {
+    let rest = rng.duration_between(Duration::from_millis(min_ms), Duration::from_millis(max_ms));
     // Sleep, but wake up early if the workload is stopped.
     timeout(rest, stop.cancelled()).await.ok();
 }
 
-/// Retries a command until it is acknowledged or rejected, or `GIVES_UP` elapses. Then records the result.
-async fn order(world: &World, tenant: &str, what: What) {
-    let began = world.recorder.now();
+/// Retries a command until it is acknowledged or rejected, or `RETRY_TIMEOUT` elapses. Then records the result.
+async fn send_with_retries(context: &RunContext, tenant: &str, kind: CommandKind) {
+    let started_at = context.recorder.now();
     let request_id = random_id("order");
-    let tried = timeout(GIVES_UP, async {
+    let outcome = timeout(RETRY_TIMEOUT, async {
         loop {
-            let Ok(client) = world.cluster.everyone() else {
+            let Ok(client) = context.cluster.cluster_client() else {
                 return None;
             };
-            match call(&client, tenant, what, &request_id).await {
+            match send_command(&client, tenant, kind, &request_id).await {
                 Ok(secret) => return Some(secret),
                 // The rotation was rejected because too many previous secrets are still valid, so give up.
-                Err(error) if is_refused(&error) => return None,
+                Err(error) if is_rejected(&error) => return None,
                 Err(_) => sleep(PAUSE).await,
             }
         }
     })
     .await;
-    let acknowledged = tried.ok().flatten();
+    let acknowledged = outcome.ok().flatten();
     let secret = acknowledged.as_ref().and_then(Option::as_deref);
-    world.recorder.write(&Record::Order(Order {
-        began,
-        ended: world.recorder.now(),
+    context.recorder.write(&HistoryRecord::Order(DestinationCommand {
+        began: started_at,
+        ended: context.recorder.now(),
         tenant: tenant.to_owned(),
         destination: LEDGER.to_owned(),
-        what,
+        what: kind,
         acknowledged: acknowledged.is_some(),
         deliveries: Vec::new(),
-        secret: secret.and_then(|secret| world.receiver.add_secret(tenant, LEDGER, secret)),
+        secret: secret.and_then(|secret| context.receiver.add_secret(tenant, LEDGER, secret)),
     }));
 }
 
-fn is_refused(error: &ClientError) -> bool {
+fn is_rejected(error: &ClientError) -> bool {
     error
         .status()
         .is_some_and(|status| status.code() == tonic::Code::FailedPrecondition)
 }
 
-async fn call(
+async fn send_command(
     client: &Client,
     tenant: &str,
-    what: What,
+    kind: CommandKind,
     request_id: &str,
 ) -> Result<Option<String>, ClientError> {
     let (tenant, destination, request_id) = (tenant.to_owned(), LEDGER.to_owned(), request_id.to_owned());
-    match what {
-        What::Pause => {
+    match kind {
+        CommandKind::Pause => {
             let request = v1::PauseDestinationRequest {
                 tenant,
                 destination,
@@ -110,7 +110,7 @@ async fn call(
             };
             client.pause_destination(request).await?;
         }
-        What::Resume | What::Replay | What::Discard => {
+        CommandKind::Resume | CommandKind::Replay | CommandKind::Discard => {
             let request = v1::ResumeDestinationRequest {
                 tenant,
                 destination,
@@ -118,7 +118,7 @@ async fn call(
             };
             client.resume_destination(request).await?;
         }
-        What::Rotate => {
+        CommandKind::Rotate => {
             let request = v1::RotateCredentialRequest {
                 tenant,
                 destination,
@@ -130,14 +130,14 @@ async fn call(
                 ..Default::default()
             };
             let rotated = client.rotate_credential(request).await?;
-            return Ok(secret(&rotated.credential));
+            return Ok(extract_secret(&rotated.credential));
         }
     }
     Ok(None)
 }
 
 /// Extracts the signing secret from a newly issued credential.
-pub(crate) fn secret(credential: &str) -> Option<String> {
+pub(crate) fn extract_secret(credential: &str) -> Option<String> {
     let credential: serde_json::Value = serde_json::from_str(credential).ok()?;
     Some(credential.get("secret")?.as_str()?.to_owned())
 }

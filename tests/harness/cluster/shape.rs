@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::process::Outlives;
+use crate::process::OnHarnessExit;
 use crate::tls::{Certificates, Secured};
 
 /// The options of a cluster.
@@ -13,7 +13,7 @@ pub struct Shape {
     pub(super) settable_walls: bool,
     pub(super) stderr: Option<PathBuf>,
     pub(super) settings: Vec<String>,
-    pub(super) outlives: Outlives,
+    pub(super) outlives: OnHarnessExit,
     pub(super) program: Option<PathBuf>,
     pub(super) certificates: Option<(Certificates, Secured)>,
 }
@@ -27,7 +27,7 @@ impl Shape {
             settable_walls: false,
             stderr: None,
             settings: vec![String::from("delivery.allowed_networks=127.0.0.0/8")],
-            outlives: Outlives::Nothing,
+            outlives: OnHarnessExit::Kill,
             program: None,
             certificates: None,
         }
@@ -59,7 +59,7 @@ impl Shape {
 
     /// Lets the nodes' processes keep running after the harness exits.
     pub fn outliving(mut self) -> Self {
-        self.outlives = Outlives::Harness;
+        self.outlives = OnHarnessExit::KeepRunning;
         self
     }
 

@@ -8,51 +8,51 @@ use pushrail_api::{Client, ClientError, random_id, v1};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::chance::Chance;
-use crate::history::{Order, Record, What};
+use crate::context::RunContext;
+use crate::history::{CommandKind, DestinationCommand, HistoryRecord};
 use crate::plan::{REFUNDS, TENANTS, WAREHOUSE};
+use crate::rng::SeededRng;
 use crate::workloads::Workload;
-use crate::world::World;
 
 /// The pause between two commands.
 const PAUSE: Duration = Duration::from_millis(700);
 /// The maximum number of dead letters per command.
-const LETTERS: u32 = 50;
+const DEAD_LETTERS_MAX: u32 = 50;
 
 /// Replays and discards dead letters.
-pub(super) struct Letters;
+pub(super) struct DeadLetterWorkload;
 
 #[async_trait]
-impl Workload for Letters {
+impl Workload for DeadLetterWorkload {
     fn name(&self) -> &'static str {
         "letters"
     }
 
-    fn about(&self) -> &'static str {
+    fn description(&self) -> &'static str {
         "replays and discards dead letters"
     }
 
-    async fn run(&self, world: Arc<World>, mut chance: Chance, stop: CancellationToken) {
+    async fn run(&self, context: Arc<RunContext>, mut rng: SeededRng, stop: CancellationToken) {
         while timeout(PAUSE, stop.cancelled()).await.is_err() {
-            let tenant = chance.pick(&TENANTS).unwrap_or_default();
-            let Some((_, client)) = world.cluster.any(&mut chance) else {
+            let tenant = rng.pick(&TENANTS).unwrap_or_default();
+            let Some((_, client)) = context.cluster.random_client(&mut rng) else {
                 continue;
             };
-            let what = if chance.one_in(3) {
-                What::Discard
+            let kind = if rng.one_in(3) {
+                CommandKind::Discard
             } else {
-                What::Replay
+                CommandKind::Replay
             };
-            let began = world.recorder.now();
-            let destination = chance.pick(&[REFUNDS, WAREHOUSE]).unwrap_or_default();
-            let (deliveries, acknowledged) = order(&client, tenant, destination, what).await;
+            let started_at = context.recorder.now();
+            let destination = rng.pick(&[REFUNDS, WAREHOUSE]).unwrap_or_default();
+            let (deliveries, acknowledged) = replay_or_discard_page(&client, tenant, destination, kind).await;
             if !deliveries.is_empty() {
-                world.recorder.write(&Record::Order(Order {
-                    began,
-                    ended: world.recorder.now(),
+                context.recorder.write(&HistoryRecord::Order(DestinationCommand {
+                    began: started_at,
+                    ended: context.recorder.now(),
                     tenant: tenant.to_owned(),
                     destination: destination.to_owned(),
-                    what,
+                    what: kind,
                     acknowledged,
                     deliveries,
                     secret: None,
@@ -65,11 +65,16 @@ impl Workload for Letters {
 /// Replays or discards one page of dead letters. Returns the affected deliveries, and whether the command was
 /// acknowledged. If it was not acknowledged, it may have affected any delivery on the page, so all of them are
 /// returned.
-async fn order(client: &Client, tenant: &str, destination: &str, what: What) -> (Vec<String>, bool) {
+async fn replay_or_discard_page(
+    client: &Client,
+    tenant: &str,
+    destination: &str,
+    kind: CommandKind,
+) -> (Vec<String>, bool) {
     let request = v1::ListDeadLettersRequest {
         tenant: tenant.to_owned(),
         destination: destination.to_owned(),
-        page_size: LETTERS,
+        page_size: DEAD_LETTERS_MAX,
         ..Default::default()
     };
     // Treat an error as an empty list. The dead letters remain, and a later call picks them up.
@@ -82,12 +87,14 @@ async fn order(client: &Client, tenant: &str, destination: &str, what: What) -> 
     if deliveries.is_empty() {
         return (deliveries, false);
     }
-    let done = match what {
-        What::Discard => discard(client, tenant, &deliveries).await,
-        What::Replay | What::Pause | What::Resume | What::Rotate => replay(client, tenant, &deliveries).await,
+    let done = match kind {
+        CommandKind::Discard => discard(client, tenant, &deliveries).await,
+        CommandKind::Replay | CommandKind::Pause | CommandKind::Resume | CommandKind::Rotate => {
+            replay(client, tenant, &deliveries).await
+        }
     };
     match done {
-        Ok(taken) => (taken, true),
+        Ok(affected) => (affected, true),
         Err(_) => (deliveries, false),
     }
 }
@@ -99,10 +106,10 @@ async fn discard(client: &Client, tenant: &str, deliveries: &[String]) -> Result
         request_id: random_id("order"),
     };
     let results = client.discard_dead_letters(request).await?.results;
-    let taken = results
+    let affected = results
         .into_iter()
         .filter(|result| result.outcome() == v1::discard_result::Outcome::Discarded);
-    Ok(taken.map(|result| result.delivery).collect())
+    Ok(affected.map(|result| result.delivery).collect())
 }
 
 async fn replay(client: &Client, tenant: &str, deliveries: &[String]) -> Result<Vec<String>, ClientError> {
@@ -114,8 +121,8 @@ async fn replay(client: &Client, tenant: &str, deliveries: &[String]) -> Result<
         refilter: false,
     };
     let results = client.replay_dead_letters(request).await?.results;
-    let taken = results
+    let affected = results
         .into_iter()
         .filter(|result| result.outcome() == v1::replay_result::Outcome::Started);
-    Ok(taken.map(|result| result.delivery).collect())
+    Ok(affected.map(|result| result.delivery).collect())
 }

@@ -1,7 +1,7 @@
 //! Checks that no event is delivered twice without a cause.
 
-use crate::history::{Arrival, Fault, History, Micros};
-use crate::judge::{Evidence, Finding, Violation, Way, count};
+use crate::checker::{DeliveryKey, IndexedHistory, RuleResult, Violation, format_count};
+use crate::history::{EventArrival, FaultRecord, History, Micros};
 use crate::rules::Rule;
 
 /// How long a node that is cut off from the majority may still start attempts: the length of its lease, plus a margin
@@ -14,59 +14,64 @@ const IN_FLIGHT: Micros = 10_000_000;
 const SEEN_WITHIN: Micros = 2_000_000;
 
 /// The rule that a delivery is repeated only if it was in flight during a fault or its receiver responded too late.
-pub(super) struct Repeats;
+pub(super) struct DuplicatesRule;
 
-impl Rule for Repeats {
-    fn promise(&self) -> &'static str {
+impl Rule for DuplicatesRule {
+    fn guarantee(&self) -> &'static str {
         "Only deliveries that were in flight during a fault are repeated, and a node that is cut off from the \
          cluster stops sending"
     }
 
-    fn check(&self, evidence: &Evidence<'_>) -> Finding {
-        let mut finding = Finding::default();
-        let (mut repeats, mut late, mut untold) = (0, 0, 0);
-        for (way, arrivals) in &evidence.arrivals {
-            let taken: Vec<&Arrival> = arrivals
+    fn check(&self, indexed: &IndexedHistory<'_>) -> RuleResult {
+        let mut finding = RuleResult::default();
+        let (mut duplicates, mut late, mut inconclusive) = (0, 0, 0);
+        for (delivery_key, arrivals) in &indexed.arrivals {
+            let accepted: Vec<&EventArrival> = arrivals
                 .iter()
                 .copied()
-                .filter(|arrival| arrival.is_taken())
+                .filter(|arrival| arrival.is_accepted())
                 .collect();
-            repeats += taken.len().saturating_sub(1);
-            let pairs = taken.iter().zip(taken.iter().skip(1));
-            let faults = &evidence.history.faults;
+            duplicates += accepted.len().saturating_sub(1);
+            let pairs = accepted.iter().zip(accepted.iter().skip(1));
+            let faults = &indexed.history.faults;
             let mut unexplained: Vec<_> = pairs
-                .filter(|(first, second)| !faults.iter().any(|fault| explains(fault, first, second)))
+                .filter(|(first, second)| {
+                    !faults
+                        .iter()
+                        .any(|fault| explains_duplicate(fault, first, second))
+                })
                 .collect();
             // A recorded attempt that got no response may still have reached the receiver, so each such attempt
             // explains one duplicate. Compare only the counts, because attempts cannot be paired with requests one by
             // one.
-            let explained = unanswered(evidence, *way).min(unexplained.len());
+            let explained = count_attempts_without_response(indexed, *delivery_key).min(unexplained.len());
             late += explained;
             for (first, second) in unexplained.split_off(explained) {
-                if !evidence.history.is_told() || has_new_leader(evidence.history, first.at, second.at) {
-                    untold += 1;
+                if !indexed.history.has_final_state() || has_new_leader(indexed.history, first.at, second.at)
+                {
+                    inconclusive += 1;
                     continue;
                 }
-                let (_, destination, event) = way;
+                let (_, destination, event) = delivery_key;
                 let text = format!("{event} was delivered to {destination} twice, and no fault explains it");
                 finding
                     .violations
-                    .push(Violation::of(event, Some(second.at), text));
+                    .push(Violation::for_event(event, Some(second.at), text));
             }
         }
-        if untold > 0 {
-            let repeats = count(untold, "duplicate");
-            finding.untold.push(if evidence.history.is_told() {
+        if inconclusive > 0 {
+            let duplicates = format_count(inconclusive, "duplicate");
+            finding.inconclusive.push(if indexed.history.has_final_state() {
                 format!(
-                    "{repeats} coincided with a leader change that no injected fault caused: the machine may be \
+                    "{duplicates} coincided with a leader change that no injected fault caused: the machine may be \
                      too slow"
                 )
             } else {
-                format!("the cluster's records are missing, so the cause of {repeats} cannot be determined")
+                format!("the cluster's records are missing, so the cause of {duplicates} cannot be determined")
             });
         }
-        for fault in &evidence.history.faults {
-            let late = evidence.history.arrivals.iter().filter(|arrival| {
+        for fault in &indexed.history.faults {
+            let late = indexed.history.arrivals.iter().filter(|arrival| {
                 let cut_off = arrival
                     .sender
                     .is_some_and(|sender| fault.cut_off.contains(&sender));
@@ -81,16 +86,16 @@ impl Rule for Repeats {
                 );
                 finding
                     .violations
-                    .push(Violation::of(&arrival.event, Some(arrival.at), text));
+                    .push(Violation::for_event(&arrival.event, Some(arrival.at), text));
             }
         }
-        let arrivals = evidence.history.arrivals.len();
-        finding.looked_at = (arrivals > 0).then(|| {
-            let (arrivals, repeats) = (count(arrivals, "arrival"), count(repeats, "duplicate"));
+        let arrivals = indexed.history.arrivals.len();
+        finding.checked = (arrivals > 0).then(|| {
+            let (arrivals, duplicates) = (format_count(arrivals, "arrival"), format_count(duplicates, "duplicate"));
             match late {
-                0 => format!("{arrivals}, {repeats}"),
+                0 => format!("{arrivals}, {duplicates}"),
                 _ => {
-                    format!("{arrivals}, {repeats}, of which {late} occurred because the receiver responded too late")
+                    format!("{arrivals}, {duplicates}, of which {late} occurred because the receiver responded too late")
                 }
             }
         });
@@ -98,14 +103,14 @@ impl Rule for Repeats {
     }
 }
 
-fn explains(fault: &Fault, first: &Arrival, second: &Arrival) -> bool {
+fn explains_duplicate(fault: &FaultRecord, first: &EventArrival, second: &EventArrival) -> bool {
     fault.began <= second.at && fault.ended + IN_FLIGHT >= first.at
 }
 
 /// Counts a delivery's recorded attempts that got no response. The receiver may still have accepted the event in such
 /// an attempt.
-fn unanswered(evidence: &Evidence<'_>, way: Way<'_>) -> usize {
-    let attempts = evidence.attempts_of(way).iter();
+fn count_attempts_without_response(indexed: &IndexedHistory<'_>, delivery_key: DeliveryKey<'_>) -> usize {
+    let attempts = indexed.delivery_attempts(delivery_key).iter();
     attempts
         .filter(|attempt| !attempt.delivered && attempt.status.is_none())
         .count()
@@ -119,89 +124,89 @@ fn has_new_leader(history: &History, from: Micros, to: Micros) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::history::{Fault, Leader};
-    use crate::judge::{Evidence, Verdict, judge};
+    use crate::checker::{IndexedHistory, Verdict, check_history};
+    use crate::history::{FaultRecord, LeaderChange};
     use crate::rules::Rule as _;
-    use crate::rules::sound_history::{History, breaks, sound};
+    use crate::rules::fixtures::{History, find_violations, valid_history};
 
-    fn twice(history: &mut History) {
+    fn add_duplicate(history: &mut History) {
         let mut again = history.arrivals[0].clone();
         again.at += 1_000;
         history.arrivals.push(again);
     }
 
     #[test]
-    fn a_repeat_without_a_fault_is_found() {
-        assert!(breaks(&super::Repeats, twice)[0].contains("twice"));
+    fn detects_duplicate_without_fault() {
+        assert!(find_violations(&super::DuplicatesRule, add_duplicate)[0].contains("twice"));
     }
 
     #[test]
-    fn a_fault_explains_it_and_so_does_a_first_request_that_was_not_taken() {
-        let with_a_fault = breaks(&super::Repeats, |history| {
-            twice(history);
-            history.faults.push(Fault {
+    fn fault_or_failure_explains_duplicate() {
+        let with_a_fault = find_violations(&super::DuplicatesRule, |history| {
+            add_duplicate(history);
+            history.faults.push(FaultRecord {
                 began: history.arrivals[0].at,
                 ended: history.arrivals[0].at + 10,
-                ..Fault::default()
+                ..FaultRecord::default()
             });
         });
-        let refused = breaks(&super::Repeats, |history| {
-            twice(history);
+        let rejected = find_violations(&super::DuplicatesRule, |history| {
+            add_duplicate(history);
             history.arrivals[0].status = Some(503);
         });
 
         assert_eq!(with_a_fault, [""; 0]);
-        assert_eq!(refused, [""; 0]);
+        assert_eq!(rejected, [""; 0]);
     }
 
     #[test]
-    fn a_receiver_that_answered_too_late_explains_one_repeat_and_is_counted() {
+    fn late_response_explains_one_duplicate() {
         let late = |history: &mut History| {
-            twice(history);
+            add_duplicate(history);
             let mut first = history.attempts[0].clone();
             (first.delivered, first.status) = (false, None);
             history.attempts.push(first);
         };
-        let mut history = sound();
+        let mut history = valid_history();
         late(&mut history);
-        let finding = super::Repeats.check(&Evidence::new(&history));
-        let again = breaks(&super::Repeats, |history| {
+        let finding = super::DuplicatesRule.check(&IndexedHistory::new(&history));
+        let again = find_violations(&super::DuplicatesRule, |history| {
             late(history);
-            twice(history);
+            add_duplicate(history);
         });
 
         assert_eq!(finding.violations, []);
         assert!(
-            finding.words().contains("1 duplicate, of which 1"),
+            finding.description().contains("1 duplicate, of which 1"),
             "{}",
-            finding.words()
+            finding.description()
         );
         assert_eq!(again.len(), 1);
     }
 
     #[test]
-    fn with_a_new_leader_that_no_fault_made_nobody_can_say() {
-        let mut history = sound();
-        twice(&mut history);
+    fn unprompted_election_is_inconclusive() {
+        let mut history = valid_history();
+        add_duplicate(&mut history);
         let at = history.arrivals[0].at;
-        let leader = |at, node| Leader { at, node, term: node };
+        let leader = |at, node| LeaderChange { at, node, term: node };
         history.leaders = vec![leader(0, 1), leader(at, 2)];
         history.attempts.push(history.attempts[0].clone());
 
-        let verdict = judge(&history).verdict;
+        let verdict = check_history(&history).verdict;
 
         assert!(matches!(verdict, Verdict::Unknown(_)), "{verdict:?}");
     }
 
     #[test]
-    fn a_node_that_sends_without_a_lease_is_found() {
-        let found = breaks(&super::Repeats, |history| {
+    fn detects_sending_without_lease() {
+        let found = find_violations(&super::DuplicatesRule, |history| {
             history.arrivals[0].at = 5_000_000;
-            history.faults.push(Fault {
+            history.faults.push(FaultRecord {
                 began: 1_000_000,
                 ended: 9_000_000,
                 cut_off: vec![1],
-                ..Fault::default()
+                ..FaultRecord::default()
             });
         });
 

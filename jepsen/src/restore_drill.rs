@@ -12,61 +12,61 @@ use pushrail_api::{Client, ClientError, ClientOptions, v1};
 use tokio::time::sleep;
 
 use crate::eventually::poll;
-use crate::history::{NotRestored, RESTORED_NODE, Restored};
-use crate::node::Surroundings;
+use crate::history::{RESTORED_NODE, RestoreError, RestoredData};
+use crate::node::NodeEnvironment;
 use crate::plan::TENANTS;
-use crate::ports::Port;
-use crate::process::{Outlives, Process, tail};
-use crate::recorder::hash;
+use crate::ports::ReservedPort;
+use crate::process::{OnHarnessExit, Process, log_tail};
+use crate::recorder::payload_hash;
 
 /// The timeout for a command, and for the start of the restored node.
-const WITHIN: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 /// How long the restored node keeps running after its data has been read, to catch any request that it wrongly sends.
 /// The wait is needed because a new leader assigns shards only after earlier leases have expired.
-const WATCHED_FOR: Duration = Duration::from_secs(4);
+const OBSERVATION_PERIOD: Duration = Duration::from_secs(4);
 
 /// A backup directory and the node that is restored from it.
-pub(crate) struct Drill<'a> {
+pub(crate) struct RestoreDrill<'a> {
     program: &'a Path,
-    around: &'a Surroundings,
+    env: &'a NodeEnvironment,
     directory: PathBuf,
 }
 
-impl<'a> Drill<'a> {
-    pub(crate) fn new(program: &'a Path, around: &'a Surroundings) -> Self {
-        let directory = around.directory.join("restored");
+impl<'a> RestoreDrill<'a> {
+    pub(crate) fn new(program: &'a Path, env: &'a NodeEnvironment) -> Self {
+        let directory = env.directory.join("restored");
         Self {
             program,
-            around,
+            env,
             directory,
         }
     }
 
     /// Creates or updates the backup through the node at this address.
-    pub(crate) async fn back_up(&self, server: &str) -> Result<(), NotRestored> {
-        fs::create_dir_all(self.directory.join("data")).map_err(unknown)?;
-        let args = ["--server", server, "--to", &self.path("backup")];
-        self.command("backup", &args).await.map(drop)
+    pub(crate) async fn back_up(&self, server: &str) -> Result<(), RestoreError> {
+        fs::create_dir_all(self.directory.join("data")).map_err(inconclusive_error)?;
+        let args = ["--server", server, "--to", &self.data_path("backup")];
+        self.run_cluster_command("backup", &args).await.map(drop)
     }
 
     /// Restores the backup, runs the restored node for a while, and returns its contents.
-    pub(crate) async fn restore(&self) -> Result<Restored, NotRestored> {
-        let ports = [(); 3].map(|()| Port::reserve());
+    pub(crate) async fn restore(&self) -> Result<RestoredData, RestoreError> {
+        let ports = [(); 3].map(|()| ReservedPort::reserve());
         let [peer, client, http] = ports.each_ref().map(|port| port.address().to_string());
-        let (data, member) = (self.path("node"), format!("1={peer},{client},{http}"));
+        let (data, member) = (self.data_path("node"), format!("1={peer},{client},{http}"));
         match fs::remove_dir_all(&data) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(unknown(error)),
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(inconclusive_error(error)),
             Ok(()) | Err(_) => {}
         }
         let args = [
             "--from",
-            &self.path("backup"),
+            &self.data_path("backup"),
             "--data-dir",
             &data,
             "--member",
             &member,
         ];
-        self.command("restore", &args).await?;
+        self.run_cluster_command("restore", &args).await?;
 
         let args = [
             "serve".to_owned(),
@@ -77,56 +77,55 @@ impl<'a> Drill<'a> {
             format!("--http-listen={http}"),
         ];
         let log = self.directory.join("log");
-        let node = Process::spawn_in(
-            &self.around.settings,
-            self.program,
-            &args,
-            Outlives::Nothing,
-            &log,
-        );
-        let mut node = node.map_err(unknown)?;
-        self.around.network.is(RESTORED_NODE, node.pid());
-        let found = self.read(&client).await;
-        sleep(WATCHED_FOR).await;
-        match node.ended() {
-            Some(status) => Err(NotRestored::Failed(format!(
+        let node =
+            Process::spawn_with_env(&self.env.settings, self.program, &args, OnHarnessExit::Kill, &log);
+        let mut node = node.map_err(inconclusive_error)?;
+        self.env.network.register_process(RESTORED_NODE, node.pid());
+        let found = self.read_restored_data(&client).await;
+        sleep(OBSERVATION_PERIOD).await;
+        match node.exit_status() {
+            Some(status) => Err(RestoreError::Failed(format!(
                 "the restored node exited ({status}): {}",
-                tail(&log, 1)
+                log_tail(&log, 1)
             ))),
             None => found,
         }
     }
 
-    async fn read(&self, server: &str) -> Result<Restored, NotRestored> {
-        let client = Client::with_options([server.to_owned()], ClientOptions::default()).map_err(unknown)?;
-        let events = poll(WITHIN, || async {
-            events(&client).await.map_err(|error| error.to_string())
+    async fn read_restored_data(&self, server: &str) -> Result<RestoredData, RestoreError> {
+        let client = Client::with_options([server.to_owned()], ClientOptions::default())
+            .map_err(inconclusive_error)?;
+        let events = poll(TIMEOUT, || async {
+            list_event_hashes(&client)
+                .await
+                .map_err(|error| error.to_string())
         });
-        let events = events.await.map_err(unknown)?;
+        let events = events.await.map_err(inconclusive_error)?;
         let preview = self
-            .command("resume", &["--dry-run", "--server", server])
+            .run_cluster_command("resume", &["--dry-run", "--server", server])
             .await
-            .map_err(unknown)?;
-        let waiting = deliveries(&preview)
-            .ok_or_else(|| unknown(format!("unexpected `cluster resume` output: {preview}")))?;
-        Ok(Restored { events, waiting })
+            .map_err(inconclusive_error)?;
+        let waiting = parse_delivery_count(&preview)
+            .ok_or_else(|| inconclusive_error(format!("unexpected `cluster resume` output: {preview}")))?;
+        Ok(RestoredData { events, waiting })
     }
 
     /// Runs `pushrail cluster VERB`, and returns what it printed.
-    async fn command(&self, verb: &str, args: &[&str]) -> Result<String, NotRestored> {
+    async fn run_cluster_command(&self, verb: &str, args: &[&str]) -> Result<String, RestoreError> {
         let log = self.directory.join(format!("{verb}.log"));
-        fs::write(&log, "").map_err(unknown)?;
+        fs::write(&log, "").map_err(inconclusive_error)?;
         let args = [&["cluster", verb], args, &["--output=json"]].concat();
         let args: Vec<String> = args.into_iter().map(str::to_owned).collect();
-        let mut process = Process::spawn(self.program, &args, Outlives::Nothing, &log).map_err(unknown)?;
-        let late = |_| unknown(format!("`cluster {verb}` did not finish within {WITHIN:?}"));
-        let status = process.end(WITHIN).await.map_err(late)?;
-        let printed = fs::read_to_string(&log).map_err(unknown)?;
+        let mut process =
+            Process::spawn(self.program, &args, OnHarnessExit::Kill, &log).map_err(inconclusive_error)?;
+        let late = |_| inconclusive_error(format!("`cluster {verb}` did not finish within {TIMEOUT:?}"));
+        let status = process.wait_for_exit(TIMEOUT).await.map_err(late)?;
+        let printed = fs::read_to_string(&log).map_err(inconclusive_error)?;
         if status.success() {
             return Ok(printed);
         }
         let words: Vec<&str> = printed.split_whitespace().collect();
-        Err(NotRestored::Failed(format!(
+        Err(RestoreError::Failed(format!(
             "`cluster {verb}` failed ({status}): {}",
             words.join(" ")
         )))
@@ -134,20 +133,20 @@ impl<'a> Drill<'a> {
 
     /// Returns the path of `name` in the `data` directory. That directory is removed after a test run that finds no
     /// violation of Pushrail's guarantees.
-    fn path(&self, name: &str) -> String {
+    fn data_path(&self, name: &str) -> String {
         self.directory.join("data").join(name).display().to_string()
     }
 }
 
 /// Returns all events of a cluster, with the hashes of their payloads.
-async fn events(client: &Client) -> Result<BTreeMap<String, String>, ClientError> {
+async fn list_event_hashes(client: &Client) -> Result<BTreeMap<String, String>, ClientError> {
     let mut events = BTreeMap::new();
     for tenant in TENANTS {
         let mut request = v1::ListEventsRequest {
             tenant: tenant.to_owned(),
             payloads: true,
             page_size: 1_000,
-            consistency: Some(crate::gather::linearizable()),
+            consistency: Some(crate::final_state::linearizable()),
             ..Default::default()
         };
         loop {
@@ -155,7 +154,7 @@ async fn events(client: &Client) -> Result<BTreeMap<String, String>, ClientError
             events.extend(
                 page.events
                     .into_iter()
-                    .map(|event| (event.event, hash(&event.payload))),
+                    .map(|event| (event.event, payload_hash(&event.payload))),
             );
             if page.next_page_token.is_empty() {
                 break;
@@ -168,12 +167,12 @@ async fn events(client: &Client) -> Result<BTreeMap<String, String>, ClientError
 
 /// Parses the output of `cluster resume --dry-run`, and returns how many deliveries a resume would send. The JSON in
 /// the output may be surrounded by lines from stderr.
-fn deliveries(printed: &str) -> Option<usize> {
+fn parse_delivery_count(printed: &str) -> Option<usize> {
     let json = printed.get(printed.find('{')?..=printed.rfind('}')?)?;
     let preview: serde_json::Value = serde_json::from_str(json).ok()?;
     usize::try_from(preview.get("deliveries")?.as_u64()?).ok()
 }
 
-fn unknown(why: impl ToString) -> NotRestored {
-    NotRestored::Unknown(why.to_string())
+fn inconclusive_error(reason: impl ToString) -> RestoreError {
+    RestoreError::Unknown(reason.to_string())
 }

@@ -5,19 +5,19 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use crate::chance::Chance;
 use crate::cluster::Cluster;
-use crate::history::{Fault, Record};
-use crate::plan::Place;
+use crate::history::{FaultRecord, HistoryRecord};
+use crate::plan::DestinationSpec;
 use crate::receiver::Receiver;
-use crate::recorder::Recorder;
+use crate::recorder::HistoryRecorder;
+use crate::rng::SeededRng;
 
 /// How many recently acknowledged events are remembered for the `reads` workload to read back.
-const KNOWN_MAX: usize = 2000;
+const RECENT_EVENTS_MAX: usize = 2000;
 
 /// An event that was acknowledged.
 #[derive(Clone, Debug)]
-pub struct Known {
+pub struct AckedEvent {
     /// The tenant.
     pub tenant: String,
     /// The event's ID.
@@ -29,51 +29,51 @@ pub struct Known {
 }
 
 /// The shared state of a run.
-pub struct World {
+pub struct RunContext {
     /// The nodes.
     pub cluster: Cluster,
     /// The receivers.
     pub receiver: Receiver,
     /// The recorder for the history.
-    pub recorder: Recorder,
+    pub recorder: HistoryRecorder,
     /// The destinations of every tenant.
-    pub places: Vec<Place>,
+    pub destinations: Vec<DestinationSpec>,
     /// Events to publish per second.
     pub rate: u32,
     /// A lock that allows only one network fault at a time.
     pub links: tokio::sync::Mutex<()>,
-    known: Mutex<VecDeque<Known>>,
+    recent_events: Mutex<VecDeque<AckedEvent>>,
     published: AtomicU64,
     failed: AtomicBool,
-    doing: Mutex<Option<String>>,
+    phase: Mutex<Option<String>>,
 }
 
-impl World {
+impl RunContext {
     /// Creates the shared state from its parts.
     pub fn new(
         cluster: Cluster,
         receiver: Receiver,
-        recorder: Recorder,
-        places: Vec<Place>,
+        recorder: HistoryRecorder,
+        destinations: Vec<DestinationSpec>,
         rate: u32,
     ) -> Self {
         Self {
             cluster,
             receiver,
             recorder,
-            places,
+            destinations,
             rate,
             links: tokio::sync::Mutex::default(),
-            known: Mutex::default(),
+            recent_events: Mutex::default(),
             published: AtomicU64::new(0),
             failed: AtomicBool::new(false),
-            doing: Mutex::default(),
+            phase: Mutex::default(),
         }
     }
 
     /// Records that a node exited unexpectedly. No more faults are injected after that, because the exit already fails
     /// the run and further faults would only obscure its cause.
-    pub fn fail(&self) {
+    pub fn mark_failed(&self) {
         self.failed.store(true, Ordering::Relaxed);
     }
 
@@ -83,32 +83,32 @@ impl World {
     }
 
     /// Prints that a new phase has begun, and repeats the text in later progress lines.
-    pub fn begins(&self, what: &str) {
-        say(&self.recorder, what);
-        self.now_does(what.to_owned());
+    pub fn begin_phase(&self, text: &str) {
+        print_progress(&self.recorder, text);
+        self.set_phase(text.to_owned());
     }
 
     /// Sets the text of later progress lines.
-    pub fn now_does(&self, what: String) {
-        *self.doing.lock().unwrap_or_else(PoisonError::into_inner) = Some(what);
+    pub fn set_phase(&self, text: String) {
+        *self.phase.lock().unwrap_or_else(PoisonError::into_inner) = Some(text);
     }
 
     /// Returns the current progress line.
-    pub fn progress(&self) -> String {
-        let doing = self.doing.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        doing.unwrap_or_else(|| {
-            let (published, taken) = (self.published(), self.receiver.taken());
-            format!("{published} events acknowledged, {taken} accepted by receivers")
+    pub fn progress_line(&self) -> String {
+        let phase = self.phase.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        phase.unwrap_or_else(|| {
+            let (published, accepted) = (self.published_count(), self.receiver.accepted_count());
+            format!("{published} events acknowledged, {accepted} accepted by receivers")
         })
     }
 
     /// Remembers an acknowledged event for later reads.
-    pub fn acknowledged(&self, known: Known) {
-        let mut all = self.known();
-        if all.len() == KNOWN_MAX {
+    pub fn record_ack(&self, event: AckedEvent) {
+        let mut all = self.lock_recent_events();
+        if all.len() == RECENT_EVENTS_MAX {
             all.pop_front();
         }
-        all.push_back(known);
+        all.push_back(event);
     }
 
     /// Counts a published event.
@@ -117,68 +117,68 @@ impl World {
     }
 
     /// Returns the number of published events.
-    pub fn published(&self) -> u64 {
+    pub fn published_count(&self) -> u64 {
         self.published.load(Ordering::Relaxed)
     }
 
     /// Returns a random, recently acknowledged event. The newest events are more likely to be chosen.
-    pub fn any_known(&self, chance: &mut Chance) -> Option<Known> {
-        let all = self.known();
-        let reach = if chance.one_in(2) { 20 } else { all.len() };
-        let back = chance.below(reach.min(all.len()));
+    pub fn random_acked_event(&self, rng: &mut SeededRng) -> Option<AckedEvent> {
+        let all = self.lock_recent_events();
+        let reach = if rng.one_in(2) { 20 } else { all.len() };
+        let back = rng.index_below(reach.min(all.len()));
         all.iter().rev().nth(back).cloned()
     }
 
-    fn known(&self) -> MutexGuard<'_, VecDeque<Known>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_recent_events(&self) -> MutexGuard<'_, VecDeque<AckedEvent>> {
+        self.recent_events.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Marks the start of a fault. The fault is written to the history when the returned guard is dropped.
-    pub fn begin_fault(&self, fault: &str, text: impl Into<String>) -> UnderWay {
+    pub fn begin_fault(&self, fault: &str, text: impl Into<String>) -> ActiveFaultGuard {
         let text = text.into();
-        say(&self.recorder, &format!("{fault}: {text}"));
-        UnderWay {
+        print_progress(&self.recorder, &format!("{fault}: {text}"));
+        ActiveFaultGuard {
             recorder: self.recorder.clone(),
-            fault: Fault {
+            fault: FaultRecord {
                 began: self.recorder.now(),
                 fault: fault.to_owned(),
                 text,
-                ..Fault::default()
+                ..FaultRecord::default()
             },
         }
     }
 }
 
 /// A guard for an active fault.
-pub struct UnderWay {
-    recorder: Recorder,
+pub struct ActiveFaultGuard {
+    recorder: HistoryRecorder,
     /// The record that will be written to the history.
-    pub fault: Fault,
+    pub fault: FaultRecord,
 }
 
-impl UnderWay {
+impl ActiveFaultGuard {
     /// Records that the fault cuts these nodes off from the majority.
-    pub fn cuts_off(mut self, nodes: &[u64]) -> Self {
+    pub fn with_isolated_nodes(mut self, nodes: &[u64]) -> Self {
         self.fault.cut_off = nodes.to_vec();
         self
     }
 
     /// Records that these nodes are suspended.
-    pub fn stops(mut self, nodes: &[u64]) -> Self {
+    pub fn with_suspended_nodes(mut self, nodes: &[u64]) -> Self {
         self.fault.stopped = nodes.to_vec();
         self
     }
 }
 
-impl Drop for UnderWay {
+impl Drop for ActiveFaultGuard {
     fn drop(&mut self) {
         self.fault.ended = self.recorder.now();
-        self.recorder.write(&Record::Fault(self.fault.clone()));
+        self.recorder.write(&HistoryRecord::Fault(self.fault.clone()));
     }
 }
 
 /// Prints a progress line.
-pub fn say(recorder: &Recorder, line: &str) {
+pub fn print_progress(recorder: &HistoryRecorder, line: &str) {
     use std::io::Write as _;
     let seconds = Duration::from_micros(recorder.now()).as_secs();
     // If stderr is closed, there is nowhere to report the error.

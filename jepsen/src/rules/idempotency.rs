@@ -2,24 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::history::Answer;
-use crate::judge::{Evidence, Finding, Violation};
+use crate::checker::{IndexedHistory, RuleResult, Violation};
+use crate::history::PublishOutcome;
 use crate::rules::Rule;
 
 /// The rule that one publish creates one event.
-pub(super) struct Once;
+pub(super) struct IdempotencyRule;
 
-impl Rule for Once {
-    fn promise(&self) -> &'static str {
+impl Rule for IdempotencyRule {
+    fn guarantee(&self) -> &'static str {
         "An idempotency key creates only one event, and no event ID is used twice"
     }
 
-    fn check(&self, evidence: &Evidence<'_>) -> Finding {
-        let mut finding = Finding::default();
+    fn check(&self, indexed: &IndexedHistory<'_>) -> RuleResult {
+        let mut finding = RuleResult::default();
         let mut keys: BTreeMap<(&str, &str), BTreeSet<&str>> = BTreeMap::new();
         let mut ids: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-        for publish in &evidence.history.publishes {
-            let Answer::Accepted { event, .. } = &publish.answer else {
+        for publish in &indexed.history.publishes {
+            let PublishOutcome::Accepted { event, .. } = &publish.answer else {
                 continue;
             };
             ids.entry(event).or_default().insert(&publish.body);
@@ -29,8 +29,8 @@ impl Rule for Once {
         }
         // Also check the events that reached a receiver. An idempotency key may have created an event whose ID never
         // appeared in a publish response.
-        for arrival in &evidence.history.arrivals {
-            let calls = evidence.bodies.get(arrival.body.as_str()).into_iter().flatten();
+        for arrival in &indexed.history.arrivals {
+            let calls = indexed.bodies.get(arrival.body.as_str()).into_iter().flatten();
             for key in calls.filter_map(|call| call.key.as_deref()) {
                 keys.entry((&arrival.tenant, key))
                     .or_default()
@@ -40,7 +40,7 @@ impl Rule for Once {
         for ((_, key), events) in keys.iter().filter(|(_, events)| events.len() > 1) {
             let all: Vec<&str> = events.iter().copied().collect();
             let text = format!("the idempotency key {key} created {}", all.join(" and "));
-            finding.violations.push(Violation::of(
+            finding.violations.push(Violation::for_event(
                 all.first().copied().unwrap_or_default(),
                 None,
                 text,
@@ -48,24 +48,24 @@ impl Rule for Once {
         }
         for (event, bodies) in ids.iter().filter(|(_, bodies)| bodies.len() > 1) {
             let text = format!("{event} is the ID of {} different events", bodies.len());
-            finding.violations.push(Violation::of(event, None, text));
+            finding.violations.push(Violation::for_event(event, None, text));
         }
-        finding.looked_at = Finding::of(keys.len(), "key").looked_at;
+        finding.checked = RuleResult::new(keys.len(), "key").checked;
         finding
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::history::Answer;
-    use crate::rules::sound_history::{History, breaks};
+    use crate::history::PublishOutcome;
+    use crate::rules::fixtures::{History, find_violations};
 
-    fn broken(doctor: impl FnOnce(&mut History)) -> String {
-        breaks(&super::Once, doctor).join("\n")
+    fn violations_after(mutate: impl FnOnce(&mut History)) -> String {
+        find_violations(&super::IdempotencyRule, mutate).join("\n")
     }
 
-    fn accepted(event: &str) -> Answer {
-        Answer::Accepted {
+    fn accepted_outcome(event: &str) -> PublishOutcome {
+        PublishOutcome::Accepted {
             event: event.to_owned(),
             duplicate: false,
             deliveries: 1,
@@ -73,20 +73,20 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_made_two_events_is_found() {
+    fn detects_two_events_for_one_key() {
         let again = |history: &mut History| {
             let mut publish = history.publishes[0].clone();
-            publish.answer = accepted("evt_9");
+            publish.answer = accepted_outcome("evt_9");
             history.publishes.push(publish);
         };
 
-        assert!(broken(again).contains("evt_1 and evt_9"));
+        assert!(violations_after(again).contains("evt_1 and evt_9"));
     }
 
     #[test]
-    fn so_is_one_of_which_no_answer_speaks() {
+    fn detects_unacknowledged_duplicate_event() {
         assert!(
-            broken(|history| {
+            violations_after(|history| {
                 let mut arrival = history.arrivals[0].clone();
                 arrival.event = "evt_9".to_owned();
                 history.arrivals.push(arrival);
@@ -96,7 +96,10 @@ mod tests {
     }
 
     #[test]
-    fn an_id_that_was_given_twice_is_found() {
-        assert!(broken(|history| history.publishes[1].answer = accepted("evt_1")).contains("the ID of 2"));
+    fn detects_reused_event_id() {
+        assert!(
+            violations_after(|history| history.publishes[1].answer = accepted_outcome("evt_1"))
+                .contains("the ID of 2")
+        );
     }
 }

@@ -1,30 +1,33 @@
 //! A small valid history that tests modify to introduce violations.
 
-use crate::history::{Answer, Arrival, Attempt, Delivery, Destination, Publish, Replica, Rest, Run};
-use crate::judge::{Evidence, judge};
+use crate::checker::{IndexedHistory, check_history};
+use crate::history::{
+    AttemptRecord, DeliveryRecord, DestinationRecord, EventArrival, PublishCall, PublishOutcome,
+    ReplicaSummary, RunParameters, SettleRecord,
+};
 use crate::rules::Rule;
 
 pub(super) use crate::history::History;
 
 /// Returns a history of twelve events of one tenant, published 100 ms apart and each delivered 10 ms later.
-pub(crate) fn sound() -> History {
+pub(crate) fn valid_history() -> History {
     let mut history = History {
-        destinations: vec![Destination {
+        destinations: vec![DestinationRecord {
             tenant: "acme".to_owned(),
             destination: "orders".to_owned(),
             families: vec!["order".to_owned()],
         }],
-        run: Run {
+        run: RunParameters {
             nodes: 3,
-            ..Run::default()
+            ..RunParameters::default()
         },
-        rest: Some(Rest {
+        rest: Some(SettleRecord {
             done: Some(20_000_000),
             nodes: vec![1, 2, 3],
-            ..Rest::default()
+            ..SettleRecord::default()
         }),
         replicas: (1..=3)
-            .map(|node| Replica {
+            .map(|node| ReplicaSummary {
                 node,
                 rows: 24,
                 hash: "same".to_owned(),
@@ -39,7 +42,7 @@ pub(crate) fn sound() -> History {
             format!("body-{number}"),
             number * 100_000 + 1_000_000,
         );
-        history.publishes.push(Publish {
+        history.publishes.push(PublishCall {
             began: at,
             ended: at + 5_000,
             node: 1,
@@ -47,13 +50,13 @@ pub(crate) fn sound() -> History {
             event_type: "order.paid".to_owned(),
             key: Some(format!("key-{number}")),
             body: body.clone(),
-            answer: Answer::Accepted {
+            answer: PublishOutcome::Accepted {
                 event: event.clone(),
                 duplicate: false,
                 deliveries: 1,
             },
         });
-        history.arrivals.push(Arrival {
+        history.arrivals.push(EventArrival {
             at: at + 10_000,
             ended: at + 10_100,
             tenant: "acme".to_owned(),
@@ -65,7 +68,7 @@ pub(crate) fn sound() -> History {
             sender: Some(1),
             status: Some(200),
         });
-        history.deliveries.push(Delivery {
+        history.deliveries.push(DeliveryRecord {
             tenant: "acme".to_owned(),
             destination: "orders".to_owned(),
             event: event.clone(),
@@ -73,7 +76,7 @@ pub(crate) fn sound() -> History {
             state: "delivered".to_owned(),
             reason: String::new(),
         });
-        history.attempts.push(Attempt {
+        history.attempts.push(AttemptRecord {
             tenant: "acme".to_owned(),
             destination: "orders".to_owned(),
             event,
@@ -85,7 +88,7 @@ pub(crate) fn sound() -> History {
             status: Some(200),
             effective: true,
             together: 1,
-            ..Attempt::default()
+            ..AttemptRecord::default()
         });
     }
     history
@@ -93,7 +96,7 @@ pub(crate) fn sound() -> History {
 
 /// Adds an earlier request that sent the first event in a batch. The receiver rejected that batch because of another
 /// event. Also adds the batch to the first event's recorded attempt.
-pub(super) fn refused_before(history: &mut History) {
+pub(super) fn add_rejected_batch(history: &mut History) {
     let mut batch = history.arrivals[0].clone();
     batch.at -= 2_000;
     (batch.status, batch.together) = (Some(500), 12);
@@ -101,12 +104,12 @@ pub(super) fn refused_before(history: &mut History) {
     history.attempts[0].refusals = 1;
 }
 
-/// Applies `doctor` to a valid history, and returns the violations that `rule` then finds. Asserts that the history was
+/// Applies `mutate` to a valid history, and returns the violations that `rule` then finds. Asserts that the history was
 /// valid before the change.
-pub(super) fn breaks(rule: &dyn Rule, doctor: impl FnOnce(&mut History)) -> Vec<String> {
-    let mut history = sound();
-    assert_eq!(judge(&history).verdict, crate::judge::Verdict::Valid);
-    doctor(&mut history);
-    let found = rule.check(&Evidence::new(&history)).violations;
+pub(super) fn find_violations(rule: &dyn Rule, mutate: impl FnOnce(&mut History)) -> Vec<String> {
+    let mut history = valid_history();
+    assert_eq!(check_history(&history).verdict, crate::checker::Verdict::Valid);
+    mutate(&mut history);
+    let found = rule.check(&IndexedHistory::new(&history)).violations;
     found.into_iter().map(|violation| violation.text).collect()
 }
