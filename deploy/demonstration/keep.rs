@@ -7,17 +7,17 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use harness::behaviour::Behaviour;
 use harness::cluster::Cluster;
 use harness::ports::ReservedPort;
 use harness::process::{OnHarnessExit, Process, pushrail_binary};
-use harness::receiver::Receiver;
+use harness::receiver::WebhookReceiver;
+use harness::response_script::ResponseScript;
 
-use crate::out::{bold, say};
-use crate::scene::Scene;
+use crate::output::{bold, print_line};
+use crate::scenario::DemoScenario;
 
 /// Lets the nodes and receivers keep running after the demo exits, and prints how to use and stop them.
-pub(crate) async fn keep(mut cluster: Cluster, scene: Scene) -> Result<(), String> {
+pub(crate) async fn keep_cluster_running(mut cluster: Cluster, scene: DemoScenario) -> Result<(), String> {
     let leader = cluster.leader().await;
     let servers: Vec<String> = cluster
         .ids()
@@ -26,15 +26,15 @@ pub(crate) async fn keep(mut cluster: Cluster, scene: Scene) -> Result<(), Strin
         .collect();
     let leader_pid = cluster.node(leader).process().pid();
     let restart = cluster.node(leader).args().join(" ");
-    let leader_log = cluster.node(leader).log();
-    let (directory, mut pids) = cluster.let_be();
+    let leader_log = cluster.node(leader).log_path();
+    let (directory, mut pids) = cluster.detach();
 
-    let itself = std::env::current_exe().map_err(|error| error.to_string())?;
-    for (name, receiver) in [("well", &scene.well), ("away", &scene.away)] {
-        receiver.down().await;
+    let current_exe = std::env::current_exe().map_err(|error| error.to_string())?;
+    for (name, receiver) in [("well", &scene.healthy), ("away", &scene.offline)] {
+        receiver.stop_listening().await;
         let args = [String::from("receive"), receiver.address().port().to_string()];
         let log = directory.join(format!("receiver-{name}.log"));
-        let process = Process::spawn(&itself, &args, OnHarnessExit::KeepRunning, &log)
+        let process = Process::spawn(&current_exe, &args, OnHarnessExit::KeepRunning, &log)
             .map_err(|error| error.to_string())?;
         pids.push(process.pid());
         process.detach();
@@ -57,12 +57,12 @@ pub(crate) async fn keep(mut cluster: Cluster, scene: Scene) -> Result<(), Strin
     fs::write(&stop, script).map_err(|error| error.to_string())?;
     fs::set_permissions(&stop, fs::Permissions::from_mode(0o755)).map_err(|error| error.to_string())?;
 
-    say(bold("\nThe cluster is still running. Try these commands:"));
-    say(format!(
+    print_line(bold("\nThe cluster is still running. Try these commands:"));
+    print_line(format!(
         "  export PUSHRAIL_SERVER={} PUSHRAIL_TENANT=acme",
         servers.join(",")
     ));
-    say(format!(
+    print_line(format!(
         "  export PATH={}:$PATH",
         pushrail_binary().parent().unwrap_or(&directory).display()
     ));
@@ -73,49 +73,49 @@ pub(crate) async fn keep(mut cluster: Cluster, scene: Scene) -> Result<(), Strin
         "pushrail attempts list --destination ledger --limit 10",
         "pushrail dlq list --tenant initech --destination legacy --limit 5",
     ] {
-        say(format!("  {command}"));
+        print_line(format!("  {command}"));
     }
-    say(bold("Kill and restart the leader:"));
-    say(format!("  kill -9 {leader_pid}   # node {leader}, the leader"));
-    say(format!("  pushrail {restart} >>{} 2>&1 &", leader_log.display()));
-    say(bold("Watch the requests that the endpoints receive:"));
-    say(format!(
+    print_line(bold("Kill and restart the leader:"));
+    print_line(format!("  kill -9 {leader_pid}   # node {leader}, the leader"));
+    print_line(format!("  pushrail {restart} >>{} 2>&1 &", leader_log.display()));
+    print_line(bold("Watch the requests that the endpoints receive:"));
+    print_line(format!(
         "  tail -f {}",
         directory.join("receiver-well.log").display()
     ));
-    say(bold("Stop the cluster and delete its files:"));
-    say(format!("  {}", stop.display()));
+    print_line(bold("Stop the cluster and delete its files:"));
+    print_line(format!("  {}", stop.display()));
     Ok(())
 }
 
 /// Serves the endpoints on a port. All respond with 200, except `/initech/legacy`, which responds with 401.
-pub(crate) async fn receive(port: u16) -> ExitCode {
+pub(crate) async fn serve_receivers(port: u16) -> ExitCode {
     if let Err(error) = std::net::TcpListener::bind((std::net::Ipv4Addr::LOCALHOST, port)) {
-        say(format!("cannot listen on 127.0.0.1:{port}: {error}"));
+        print_line(format!("cannot listen on 127.0.0.1:{port}: {error}"));
         return ExitCode::FAILURE;
     }
-    let receiver = Arc::new(Receiver::on(ReservedPort::from_reserved(port)).await);
-    receiver.script("/initech/legacy", Behaviour::always(401));
-    say(format!("listening on 127.0.0.1:{port}"));
-    let mut told = 0;
+    let receiver = Arc::new(WebhookReceiver::start_on(ReservedPort::from_reserved(port)).await);
+    receiver.set_script("/initech/legacy", ResponseScript::always(401));
+    print_line(format!("listening on 127.0.0.1:{port}"));
+    let mut printed = 0;
     let mut tick = tokio::time::interval(Duration::from_millis(200));
     loop {
         tick.tick().await;
         let requests = receiver.requests();
-        for request in requests.iter().skip(told) {
+        for request in requests.iter().skip(printed) {
             let body = String::from_utf8_lossy(&request.body)
                 .chars()
                 .take(120)
                 .collect::<String>();
-            let answered = request
-                .answered
+            let response_status = request
+                .response_status
                 .map(|status| status.to_string())
                 .unwrap_or_default();
-            say(format!(
-                "{} {} {answered} {body}",
+            print_line(format!(
+                "{} {} {response_status} {body}",
                 request.path, request.webhook_id
             ));
         }
-        told = requests.len();
+        printed = requests.len();
     }
 }

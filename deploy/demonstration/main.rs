@@ -2,16 +2,16 @@
 //! 2,000 events are published. It prints a report, and fails if any acknowledged event is unaccounted for.
 
 mod keep;
-mod out;
+mod output;
 mod report;
-mod scene;
-mod show;
+mod run;
+mod scenario;
 
 use std::process::ExitCode;
 
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::out::say;
+use crate::output::print_line;
 
 const USAGE: &str = "\
 Usage: pushrail-demo [--keep]
@@ -24,28 +24,32 @@ kills the leader halfway through, and reports the outcome of every delivery.
   receive PORT   Run only a webhook receiver on 127.0.0.1:PORT, and print each request
   --help         Print this help";
 
-enum Wish {
-    Show(After),
+enum DemoCommand {
+    Run(CleanupMode),
     Receive(u16),
     Help,
 }
 
 /// What happens to the cluster when the demo ends.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum After {
+enum CleanupMode {
     Clean,
     Keep,
 }
 
-fn wish(args: &[String]) -> Option<Wish> {
+fn parse_args(args: &[String]) -> Option<DemoCommand> {
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     match args.as_slice() {
-        [] => Some(Wish::Show(After::Clean)),
-        ["--keep"] => Some(Wish::Show(After::Keep)),
-        ["--help" | "-h"] => Some(Wish::Help),
+        [] => Some(DemoCommand::Run(CleanupMode::Clean)),
+        ["--keep"] => Some(DemoCommand::Run(CleanupMode::Keep)),
+        ["--help" | "-h"] => Some(DemoCommand::Help),
         // Users can run the `receive` command themselves. `--keep` also runs it, to start the receivers that outlive
         // the demo.
-        ["receive", port] => port.parse().ok().filter(|port| *port > 0).map(Wish::Receive),
+        ["receive", port] => port
+            .parse()
+            .ok()
+            .filter(|port| *port > 0)
+            .map(DemoCommand::Receive),
         _ => None,
     }
 }
@@ -53,15 +57,15 @@ fn wish(args: &[String]) -> Option<Wish> {
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    match wish(&args) {
-        Some(Wish::Show(after)) => runtime.block_on(until_interrupted(after)),
-        Some(Wish::Receive(port)) => runtime.block_on(keep::receive(port)),
-        Some(Wish::Help) => {
-            say(USAGE);
+    match parse_args(&args) {
+        Some(DemoCommand::Run(after)) => runtime.block_on(run_until_interrupted(after)),
+        Some(DemoCommand::Receive(port)) => runtime.block_on(keep::serve_receivers(port)),
+        Some(DemoCommand::Help) => {
+            print_line(USAGE);
             ExitCode::SUCCESS
         }
         None => {
-            say(USAGE);
+            print_line(USAGE);
             ExitCode::from(2)
         }
     }
@@ -69,13 +73,13 @@ fn main() -> ExitCode {
 
 /// Runs the demo until it ends or a signal arrives. On a signal, the demo's future is dropped, which kills the demo's
 /// processes and deletes their files.
-async fn until_interrupted(after: After) -> ExitCode {
+async fn run_until_interrupted(after: CleanupMode) -> ExitCode {
     let mut interrupted = signal(SignalKind::interrupt()).expect("a handler for Ctrl-C");
     let mut terminated = signal(SignalKind::terminate()).expect("a handler for SIGTERM");
     tokio::select! {
-        code = show::show(after) => code,
+        code = run::run_demo(after) => code,
         _ = interrupted.recv() => {
-            say("\ninterrupted; stopped all processes and deleted their files");
+            print_line("\ninterrupted; stopped all processes and deleted their files");
             ExitCode::from(130)
         }
         _ = terminated.recv() => ExitCode::from(143),

@@ -2,56 +2,56 @@
 
 use std::time::{Duration, Instant};
 
-use harness::audit::Audit;
+use harness::audit::AuditReport;
 use harness::load::longest_pause;
 
-use crate::scene::{EVENTS, Scene};
-use crate::show::Published;
+use crate::run::PublishSummary;
+use crate::scenario::{DemoScenario, EVENTS};
 
 /// The statistics of a run.
-pub(crate) struct Figures {
+pub(crate) struct RunStats {
     acknowledged: usize,
     repeats: usize,
     duplicates_acknowledged: usize,
-    owed: usize,
+    expected_deliveries: usize,
     longest_pause: Duration,
     acknowledged_per_second: f64,
     delivered_per_second: f64,
 }
 
-impl Figures {
-    pub(crate) fn of(published: &Published, scene: &Scene, audit: &Audit) -> Self {
+impl RunStats {
+    pub(crate) fn compute(published: &PublishSummary, scene: &DemoScenario, audit: &AuditReport) -> Self {
         let acknowledged = &published.acknowledged;
         // The publish rate covers only the time before the leader was killed. The pause in acknowledgements that
         // follows the kill is reported separately.
         let before: Vec<Instant> = acknowledged
             .iter()
-            .map(|one| one.at)
+            .map(|item| item.at)
             .filter(|at| *at < published.killed_at)
             .collect();
-        let took = published.killed_at - published.began;
+        let elapsed = published.killed_at - published.started_at;
         let mut arrived: Vec<Instant> = Vec::new();
-        for receiver in [&scene.well, &scene.away] {
+        for receiver in [&scene.healthy, &scene.offline] {
             arrived.extend(
                 receiver
                     .requests()
                     .iter()
-                    .filter(|one| one.answered == Some(200))
-                    .map(|one| one.at),
+                    .filter(|item| item.response_status == Some(200))
+                    .map(|item| item.at),
             );
         }
         debug_assert!(arrived.len() >= audit.delivered);
         Self {
             acknowledged: acknowledged.len(),
             repeats: published.repeats,
-            duplicates_acknowledged: acknowledged.iter().filter(|one| one.duplicate).count(),
-            owed: acknowledged
+            duplicates_acknowledged: acknowledged.iter().filter(|item| item.duplicate).count(),
+            expected_deliveries: acknowledged
                 .iter()
-                .map(|one| usize::try_from(one.deliveries).unwrap_or(0))
+                .map(|item| usize::try_from(item.deliveries).unwrap_or(0))
                 .sum(),
-            longest_pause: longest_pause(published.began, acknowledged),
-            acknowledged_per_second: rate(before.len(), took),
-            delivered_per_second: best_second(arrived),
+            longest_pause: longest_pause(published.started_at, acknowledged),
+            acknowledged_per_second: rate_per_second(before.len(), elapsed),
+            delivered_per_second: peak_per_second(arrived),
         }
     }
 }
@@ -60,48 +60,48 @@ impl Figures {
     clippy::cast_precision_loss,
     reason = "the counts are small and only displayed"
 )]
-fn rate(count: usize, took: Duration) -> f64 {
-    count as f64 / took.as_secs_f64().max(0.001)
+fn rate_per_second(count: usize, elapsed: Duration) -> f64 {
+    count as f64 / elapsed.as_secs_f64().max(0.001)
 }
 
 /// Returns the largest number of `times` that fall within any period of one second.
-fn best_second(mut times: Vec<Instant>) -> f64 {
+fn peak_per_second(mut times: Vec<Instant>) -> f64 {
     times.sort_unstable();
     let within = |first: &Instant| times.partition_point(|at| *at < *first + Duration::from_secs(1));
-    let most = times
+    let peak = times
         .iter()
         .enumerate()
-        .map(|(place, first)| within(first) - place)
+        .map(|(index, first)| within(first) - index)
         .max()
         .unwrap_or(0);
-    rate(most, Duration::from_secs(1))
+    rate_per_second(peak, Duration::from_secs(1))
 }
 
-pub(crate) fn report(figures: &Figures, audit: &Audit) -> String {
+pub(crate) fn format_report(stats: &RunStats, audit: &AuditReport) -> String {
     let mut rows = vec![
         ("events published", EVENTS.to_string()),
-        ("acknowledged", figures.acknowledged.to_string()),
+        ("acknowledged", stats.acknowledged.to_string()),
         (
             "calls retried",
             format!(
                 "{} ({} events were already stored by an earlier call)",
-                figures.repeats, figures.duplicates_acknowledged
+                stats.repeats, stats.duplicates_acknowledged
             ),
         ),
         (
             "longest pause",
             format!(
                 "{:.2} s between two acknowledgements",
-                figures.longest_pause.as_secs_f64()
+                stats.longest_pause.as_secs_f64()
             ),
         ),
-        ("deliveries", figures.owed.to_string()),
+        ("deliveries", stats.expected_deliveries.to_string()),
         ("delivered", audit.delivered.to_string()),
         (
             "retried",
             format!("{} deliveries needed more than one attempt", audit.retried),
         ),
-        ("dead letters", audit.dead_letters().to_string()),
+        ("dead letters", audit.dead_letter_count().to_string()),
     ];
     for (reason, count) in &audit.dead {
         rows.push(("", format!("{count} {reason}")));
@@ -118,14 +118,14 @@ pub(crate) fn report(figures: &Figures, audit: &Audit) -> String {
             "acknowledged/s",
             format!(
                 "{:.0} events/s until the leader was killed",
-                figures.acknowledged_per_second
+                stats.acknowledged_per_second
             ),
         ),
         (
             "delivered/s",
             format!(
                 "{:.0} deliveries in the busiest second",
-                figures.delivered_per_second
+                stats.delivered_per_second
             ),
         ),
     ]);

@@ -10,22 +10,22 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use harness::api_client::{ApiClient, Webhook, event, local};
-use harness::behaviour::{Answer, Behaviour};
-use harness::cluster::{Cluster, Shape};
+use harness::api_client::{ApiClient, WebhookSpec, event, local_consistency};
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::eventually::eventually;
 use harness::http;
-use harness::load::{Load, Plan};
-use harness::receiver::Receiver;
+use harness::load::{LoadGenerator, LoadPlan};
+use harness::receiver::WebhookReceiver;
+use harness::response_script::{ResponseScript, ScriptedResponse};
 use pushrail_api::v1;
 use pushrail_api::v1::stats_client::StatsClient;
 use tonic::Status;
 
 /// The number of queries of each type.
-const QUESTIONS: usize = 200;
+const QUERIES: usize = 200;
 /// The number of requests for each console page.
 const PAGES: usize = 20;
-const FEW: usize = 10_000;
+const BASELINE_ATTEMPTS: usize = 10_000;
 /// The number of destinations that receive each event. One of them is a webhook. The others accept batches, so
 /// generating millions of attempts takes only minutes.
 const DESTINATIONS: usize = 20;
@@ -33,7 +33,7 @@ const DESTINATIONS: usize = 20;
 /// That makes 210 destinations in total.
 const TYPES: usize = 11;
 /// The number of attempts generated per round, which limits the memory that the publishers and the receiver use.
-const PART: usize = 250_000;
+const ATTEMPTS_PER_ROUND: usize = 250_000;
 const LONG: Duration = Duration::from_secs(3600);
 
 #[tokio::main]
@@ -43,27 +43,34 @@ async fn main() {
         return;
     }
     let many = std::env::var("ATTEMPTS").map_or(100_000, |number| number.parse().unwrap());
-    let mut cluster = Cluster::start(Shape::three()).await;
-    let receiver = Receiver::start().await;
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes()).await;
+    let receiver = WebhookReceiver::start().await;
     let follower = cluster.follower().await;
     let console = cluster.node(follower).http_address();
     let follower = cluster.api(follower);
     set_up(&follower, &receiver).await;
-    let mut events = fill(&cluster, "few", FEW).await;
-    let few = measure(cluster.api(1), &follower, console, &events).await;
-    for stored in (FEW..many).step_by(PART) {
-        events.extend(fill(&cluster, &format!("many-{stored}"), PART.min(many - stored)).await);
-        receiver.forget();
+    let mut events = generate_attempts(&cluster, "few", BASELINE_ATTEMPTS).await;
+    let few = measure_queries(cluster.api(1), &follower, console, &events).await;
+    for stored in (BASELINE_ATTEMPTS..many).step_by(ATTEMPTS_PER_ROUND) {
+        events.extend(
+            generate_attempts(
+                &cluster,
+                &format!("many-{stored}"),
+                ATTEMPTS_PER_ROUND.min(many - stored),
+            )
+            .await,
+        );
+        receiver.clear_requests();
     }
     await_compactions(&cluster).await;
-    let with_many = measure(cluster.api(1), &follower, console, &events).await;
+    let with_many = measure_queries(cluster.api(1), &follower, console, &events).await;
     println!(
-        "{:<36} {FEW:>12} {many:>12} {:>12}",
+        "{:<36} {BASELINE_ATTEMPTS:>12} {many:>12} {:>12}",
         "median of a call to a follower", "99 % below"
     );
-    for ((what, (median, _)), (_, (with_many, high))) in few.iter().zip(&with_many) {
+    for ((label, (median, _)), (_, (with_many, high))) in few.iter().zip(&with_many) {
         println!(
-            "{what:<36} {:>12} {:>12} {:>12}",
+            "{label:<36} {:>12} {:>12} {:>12}",
             format!("{median:.1?}"),
             format!("{with_many:.1?}"),
             format!("{high:.1?}")
@@ -71,13 +78,15 @@ async fn main() {
     }
 }
 
-async fn set_up(api: &ApiClient, receiver: &Receiver) {
+async fn set_up(api: &ApiClient, receiver: &WebhookReceiver) {
     // One in fifty events fails permanently.
-    receiver.script(
+    receiver.set_script(
         "/acme",
-        Behaviour::of(|seen| Answer::status(if seen.of_path % 50 == 7 { 401 } else { 200 })),
+        ResponseScript::from_fn(|seen| {
+            ScriptedResponse::status(if seen.for_path % 50 == 7 { 401 } else { 200 })
+        }),
     );
-    let mut webhook = Webhook::new("acme", "orders", &receiver.url("/acme"));
+    let mut webhook = WebhookSpec::new("acme", "orders", &receiver.url("/acme"));
     webhook.concurrency = 128;
     api.create_tenant("acme").await.unwrap();
     api.create_webhook(&webhook).await.unwrap();
@@ -105,8 +114,8 @@ fn event_type(number: usize) -> String {
     format!("orders.type{number}")
 }
 
-fn plan(name: &str, events: usize) -> Plan {
-    Plan {
+fn load_plan(name: &str, events: usize) -> LoadPlan {
+    LoadPlan {
         tenants: vec![String::from("acme")],
         event_types: (0..TYPES).map(event_type).collect(),
         events,
@@ -118,10 +127,10 @@ fn plan(name: &str, events: usize) -> Plan {
 }
 
 /// Publishes events, waits until every delivery has succeeded or is a dead letter, and returns a sample of event ids.
-async fn fill(cluster: &Cluster, name: &str, attempts: usize) -> Vec<String> {
+async fn generate_attempts(cluster: &Cluster, name: &str, attempts: usize) -> Vec<String> {
     let events = attempts / DESTINATIONS;
-    let begun = Instant::now();
-    let acknowledged = Load::start(cluster.apis(), plan(name, events))
+    let started_at = Instant::now();
+    let acknowledged = LoadGenerator::start(cluster.apis(), load_plan(name, events))
         .finish(LONG)
         .await
         .unwrap();
@@ -137,19 +146,19 @@ async fn fill(cluster: &Cluster, name: &str, attempts: usize) -> Vec<String> {
             .unwrap()
             .into_inner()
             .destinations;
-        let scheduled: u64 = all.iter().map(|one| one.counts.unwrap().scheduled).sum();
+        let scheduled: u64 = all.iter().map(|item| item.counts.unwrap().scheduled).sum();
         (scheduled == 0).then_some(()).ok_or(format!("{scheduled}"))
     })
     .await;
     println!(
         "{events} published and {attempts} attempts made in {:.1?}",
-        begun.elapsed()
+        started_at.elapsed()
     );
-    let step = acknowledged.len() / QUESTIONS + 1;
+    let step = acknowledged.len() / QUERIES + 1;
     acknowledged
         .into_iter()
         .step_by(step)
-        .map(|one| one.event)
+        .map(|item| item.event)
         .collect()
 }
 
@@ -171,12 +180,17 @@ async fn await_compactions(cluster: &Cluster) {
     .await;
 }
 
-type Took = Vec<(&'static str, (Duration, Duration))>;
+type QueryLatencies = Vec<(&'static str, (Duration, Duration))>;
 
 /// Queries the follower, one query at a time, while events are published.
-async fn measure(publisher: ApiClient, api: &ApiClient, console: SocketAddr, events: &[String]) -> Took {
+async fn measure_queries(
+    publisher: ApiClient,
+    api: &ApiClient,
+    console: SocketAddr,
+    events: &[String],
+) -> QueryLatencies {
     let load = tokio::spawn(publish_steadily(publisher));
-    let questions = [
+    let queries = [
         "destinations list, by health",
         "stats",
         "events list, by key",
@@ -200,28 +214,28 @@ async fn measure(publisher: ApiClient, api: &ApiClient, console: SocketAddr, eve
         "/dead-letters",
         "/replay",
     ];
-    let mut took = Took::new();
-    for question in questions {
-        let page = question.starts_with('/');
-        let count = if page { PAGES } else { QUESTIONS };
+    let mut latencies = QueryLatencies::new();
+    for query in queries {
+        let page = query.starts_with('/');
+        let count = if page { PAGES } else { QUERIES };
         let mut times = Vec::with_capacity(count);
         for number in 0..count {
             let event = &events[number * events.len() / count];
-            let begun = Instant::now();
+            let started_at = Instant::now();
             if page {
-                let path = format!("/console/t/acme{}", question.replace("ID", event));
+                let path = format!("/console/t/acme{}", query.replace("ID", event));
                 assert_eq!(http::get(console, &path).await.unwrap().0, 200, "{path}");
             } else {
-                ask(api, question, event).await.unwrap();
+                run_query(api, query, event).await.unwrap();
             }
-            times.push(begun.elapsed());
+            times.push(started_at.elapsed());
         }
         times.sort();
-        took.push((question, (times[count / 2], times[count * 99 / 100])));
+        latencies.push((query, (times[count / 2], times[count * 99 / 100])));
     }
     assert!(!load.is_finished(), "publishing has failed");
     load.abort();
-    took
+    latencies
 }
 
 /// Publishes 200 events per second. An unthrottled load would use all cores, and the benchmark would mostly measure
@@ -238,8 +252,8 @@ async fn publish_steadily(api: ApiClient) {
     }
 }
 
-async fn ask(api: &ApiClient, question: &str, event: &str) -> Result<(), Status> {
-    let (tenant, consistency) = (String::from("acme"), Some(local()));
+async fn run_query(api: &ApiClient, query: &str, event: &str) -> Result<(), Status> {
+    let (tenant, consistency) = (String::from("acme"), Some(local_consistency()));
     let attempts = v1::ListAttemptsRequest {
         tenant: tenant.clone(),
         consistency: consistency.clone(),
@@ -255,11 +269,11 @@ async fn ask(api: &ApiClient, question: &str, event: &str) -> Result<(), Status>
         change(&mut request);
         request
     };
-    let owed = |state: v1::DeliveryState| v1::ListDeliveriesRequest {
+    let deliveries_in = |state: v1::DeliveryState| v1::ListDeliveriesRequest {
         state: i32::from(state),
         ..deliveries.clone()
     };
-    match question {
+    match query {
         "destinations list, by health" => {
             let request = v1::ListDestinationsRequest {
                 health: vec![v1::HealthStatus::Failing.into()],
@@ -293,7 +307,7 @@ async fn ask(api: &ApiClient, question: &str, event: &str) -> Result<(), Status>
                 .list(narrowed(|request| request.status = 401))
                 .await?,
         ),
-        "events explain" => drop(api.explain("acme", event, local()).await?),
+        "events explain" => drop(api.explain("acme", event, local_consistency()).await?),
         "attempts list" => drop(api.attempts().list(attempts).await?),
         "attempts list, failed" => {
             let request = narrowed(|request| request.outcome = v1::AttemptOutcome::Failed.into());
@@ -304,9 +318,17 @@ async fn ask(api: &ApiClient, question: &str, event: &str) -> Result<(), Status>
             drop(api.attempts().list(request).await?);
         }
         "deliveries list" => drop(api.deliveries().list(deliveries).await?),
-        "deliveries list, dead" => drop(api.deliveries().list(owed(v1::DeliveryState::Dead)).await?),
+        "deliveries list, dead" => drop(
+            api.deliveries()
+                .list(deliveries_in(v1::DeliveryState::Dead))
+                .await?,
+        ),
         "deliveries list, nothing matches" => {
-            drop(api.deliveries().list(owed(v1::DeliveryState::Discarded)).await?);
+            drop(
+                api.deliveries()
+                    .list(deliveries_in(v1::DeliveryState::Discarded))
+                    .await?,
+            );
         }
         "dlq list" => {
             let request = v1::ListDeadLettersRequest {

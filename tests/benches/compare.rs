@@ -54,8 +54,8 @@ fn main() {
         let mut runs = [Vec::new(), Vec::new()];
         for turn in 0..2 * rounds {
             // Each binary runs first in every other round.
-            let which = (turn + turn / 2) % 2;
-            runs[which].push(measure(&programs[which], arguments));
+            let index = (turn + turn / 2) % 2;
+            runs[index].push(run_workload(&programs[index], arguments));
         }
         println!("{arguments}");
         for result in results.iter().chain(&["node_memory_bytes"]) {
@@ -65,7 +65,7 @@ fn main() {
     }
 }
 
-fn measure(program: &Path, arguments: &str) -> Value {
+fn run_workload(program: &Path, arguments: &str) -> Value {
     let (time, extra) = (
         var("TIME").unwrap_or("10s".to_owned()),
         var("EXTRA").unwrap_or_default(),

@@ -11,16 +11,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use harness::api_client::{ApiClient, event, incompressible, local};
-use harness::cluster::{Cluster, Shape, node_of};
+use harness::api_client::{ApiClient, event, incompressible_bytes, local_consistency};
+use harness::cluster::{Cluster, ClusterOptions, member_id};
 use harness::eventually::eventually;
-use harness::load::{Load, Plan};
+use harness::load::{LoadGenerator, LoadPlan};
 use pushrail_api::v1;
 
 const LONG: Duration = Duration::from_secs(900);
 const PAYLOAD: usize = 256 * 1024;
 /// The minimum duration of a measurement.
-const SPAN: Duration = Duration::from_secs(6);
+const DURATION_MIN: Duration = Duration::from_secs(6);
 
 #[tokio::main]
 async fn main() {
@@ -29,22 +29,22 @@ async fn main() {
         return;
     }
     let mebibytes: usize = std::env::var("STATE_MIB").map_or(512, |number| number.parse().unwrap());
-    let shape = Shape::three().set("raft.log_bytes_max=64MiB");
-    let mut cluster = Cluster::start(shape).await;
-    let away = cluster.follower().await;
-    cluster.kill(away);
+    let options = ClusterOptions::three_nodes().with_setting("raft.log_bytes_max=64MiB");
+    let mut cluster = Cluster::start(options).await;
+    let stopped_node = cluster.follower().await;
+    cluster.kill(stopped_node);
     let apis: Vec<ApiClient> = cluster
         .apis()
         .into_iter()
-        .filter(|api| api.node() != away)
+        .filter(|api| api.node() != stopped_node)
         .collect();
     let api = cluster.api(cluster.leader().await);
     api.create_tenant("acme").await.unwrap();
-    fill(&api, mebibytes * 1024 * 1024 / PAYLOAD).await;
+    publish_large_events(&api, mebibytes * 1024 * 1024 / PAYLOAD).await;
 
-    let load = Load::start(
+    let load = LoadGenerator::start(
         apis,
-        Plan {
+        LoadPlan {
             tenants: vec![String::from("acme")],
             event_types: vec![String::from("orders.made")],
             events: usize::MAX,
@@ -55,18 +55,21 @@ async fn main() {
         },
     );
     let reads = Arc::new(AtomicU64::new(0));
-    let reading = tokio::spawn(read(api.clone(), Arc::clone(&reads)));
-    load.reaches(2000, LONG).await;
+    let reading = tokio::spawn(read_in_loop(api.clone(), Arc::clone(&reads)));
+    load.wait_for_acknowledged(2000, LONG).await;
 
-    let without = rate(&load, &reads, || async { false }).await;
-    cluster.restart(away);
+    let without = measure_rates(&load, &reads, || async { false }).await;
+    cluster.restart(stopped_node);
     eventually("the copy is under way", LONG, || async {
-        copying(&api, away).await.then_some(()).ok_or(String::new())
+        is_receiving_snapshot(&api, stopped_node)
+            .await
+            .then_some(())
+            .ok_or(String::new())
     })
     .await;
-    let with = rate(&load, &reads, || copying(&api, away)).await;
-    cluster.ready().await;
-    let after = rate(&load, &reads, || async { false }).await;
+    let with = measure_rates(&load, &reads, || is_receiving_snapshot(&api, stopped_node)).await;
+    cluster.wait_until_ready().await;
+    let after = measure_rates(&load, &reads, || async { false }).await;
     reading.abort();
 
     println!("{:<28} {:>12} {:>12}", "a second", "published", "read");
@@ -85,19 +88,19 @@ async fn main() {
 }
 
 /// Stores large incompressible events.
-async fn fill(api: &ApiClient, events: usize) {
+async fn publish_large_events(api: &ApiClient, events: usize) {
     for seed in 0..events {
-        let large = event("acme", "orders.large", incompressible(seed as u64, PAYLOAD));
+        let large = event("acme", "orders.large", incompressible_bytes(seed as u64, PAYLOAD));
         api.publish(large).await.unwrap();
     }
 }
 
 /// Reads the tenant `acme` in a loop, as fast as possible, and counts the reads.
-async fn read(api: ApiClient, reads: Arc<AtomicU64>) {
+async fn read_in_loop(api: ApiClient, reads: Arc<AtomicU64>) {
     loop {
         let request = v1::GetTenantRequest {
             tenant: String::from("acme"),
-            consistency: Some(local()),
+            consistency: Some(local_consistency()),
         };
         api.tenants().get(request).await.unwrap();
         reads.fetch_add(1, Ordering::Relaxed);
@@ -105,30 +108,34 @@ async fn read(api: ApiClient, reads: Arc<AtomicU64>) {
 }
 
 /// Whether the node is receiving a snapshot.
-async fn copying(api: &ApiClient, away: u64) -> bool {
+async fn is_receiving_snapshot(api: &ApiClient, stopped_node: u64) -> bool {
     let members = api.status().await.map(|status| status.members);
     members.is_ok_and(|members| {
         members
             .iter()
-            .any(|member| node_of(member) == away && member.copying.is_some())
+            .any(|member| member_id(member) == stopped_node && member.copying.is_some())
     })
 }
 
-/// Returns the acknowledged events per second and the reads per second. The measurement lasts for at least [`SPAN`],
-/// and then continues until `goes_on` returns false.
-async fn rate<F: Future<Output = bool>>(
-    load: &Load,
+/// Returns the acknowledged events per second and the reads per second. The measurement lasts for at least [`DURATION_MIN`],
+/// and then continues until `should_continue` returns false.
+async fn measure_rates<F: Future<Output = bool>>(
+    load: &LoadGenerator,
     reads: &AtomicU64,
-    goes_on: impl Fn() -> F,
+    should_continue: impl Fn() -> F,
 ) -> (f64, f64) {
-    let (published, read, began) = (load.acknowledged(), reads.load(Ordering::Relaxed), Instant::now());
+    let (published, read, started_at) = (
+        load.acknowledged_count(),
+        reads.load(Ordering::Relaxed),
+        Instant::now(),
+    );
     eventually("enough was measured", LONG, || async {
-        let over = began.elapsed() >= SPAN && !goes_on().await;
+        let over = started_at.elapsed() >= DURATION_MIN && !should_continue().await;
         over.then_some(()).ok_or(String::new())
     })
     .await;
-    let seconds = began.elapsed().as_secs_f64();
-    let published = load.acknowledged() - published;
+    let seconds = started_at.elapsed().as_secs_f64();
+    let published = load.acknowledged_count() - published;
     let read = reads.load(Ordering::Relaxed) - read;
     (published as f64 / seconds, read as f64 / seconds)
 }

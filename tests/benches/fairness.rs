@@ -6,12 +6,12 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use harness::fairness::{Trial, measure};
+use harness::fairness::{FairnessConfig, measure_fairness};
 
 fn main() -> ExitCode {
-    let given: Vec<usize> = std::env::args().filter_map(|arg| arg.parse().ok()).collect();
-    let number = |place: usize, default: usize| given.get(place).copied().unwrap_or(default);
-    let trial = Trial {
+    let arguments: Vec<usize> = std::env::args().filter_map(|arg| arg.parse().ok()).collect();
+    let number = |index: usize, default: usize| arguments.get(index).copied().unwrap_or(default);
+    let config = FairnessConfig {
         backlog: number(0, 100_000),
         rounds: number(1, 5),
         events: number(2, 400),
@@ -19,26 +19,26 @@ fn main() -> ExitCode {
         attempt_timeout: Duration::from_secs(number(4, 20) as u64),
     };
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let measured = runtime.block_on(measure(trial));
+    let measured = runtime.block_on(measure_fairness(config));
 
     let ms = |latency: Duration| latency.as_secs_f64() * 1e3;
     println!(
-        "{trial:?}: {} requests hung, {} left",
-        measured.hung, measured.left
+        "{config:?}: {} requests hung, {} left",
+        measured.hung, measured.remaining
     );
     println!("{:>10} {:>10} {:>10} {:>8}", "", "alone/ms", "beside/ms", "ratio");
     let mut ratios = Vec::new();
     for percent in [50, 90, 99] {
-        let (alone, beside) = (
+        let (alone, contended) = (
             measured.alone.percentile(percent),
-            measured.beside.percentile(percent),
+            measured.contended.percentile(percent),
         );
-        let ratio = beside.as_secs_f64() / alone.as_secs_f64().max(f64::EPSILON);
+        let ratio = contended.as_secs_f64() / alone.as_secs_f64().max(f64::EPSILON);
         println!(
             "{:>10} {:>10.2} {:>10.2} {ratio:>8.2}",
             format!("p{percent}"),
             ms(alone),
-            ms(beside)
+            ms(contended)
         );
         ratios.push(ratio);
     }

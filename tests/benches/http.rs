@@ -22,7 +22,7 @@ const PAYLOAD_BYTES: usize = 300;
 
 /// The protocol that publishes the events.
 #[derive(Clone)]
-enum Way {
+enum PublishClient {
     Http(Client, Vec<SocketAddr>),
     Grpc(Vec<ApiClient>),
 }
@@ -33,29 +33,29 @@ fn main() {
         return;
     }
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    runtime.block_on(measure());
+    runtime.block_on(run_benchmark());
 }
 
-async fn measure() {
+async fn run_benchmark() {
     let number = |name, default| std::env::var(name).map_or(default, |number| number.parse().unwrap());
     let (events, callers) = (number("EVENTS", 5_000), number("CALLERS", 32));
-    let mut cluster = Cluster::three().await;
+    let mut cluster = Cluster::start_three_nodes().await;
     cluster.api(1).create_tenant("acme").await.unwrap();
     let ids = cluster.ids();
     let addresses = ids.into_iter().map(|id| cluster.node(id).http_address());
-    let http = Way::Http(harness::http::client().build().unwrap(), addresses.collect());
-    let grpc = Way::Grpc(cluster.apis());
+    let http = PublishClient::Http(harness::http::client().build().unwrap(), addresses.collect());
+    let grpc = PublishClient::Grpc(cluster.apis());
 
     println!("{:>6} {:>12} {:>12} {:>6}", "round", "http/s", "grpc/s", "ratio");
     let mut ratios = Vec::new();
     // The first round only warms up.
     for round in 0..=ROUNDS {
         let (http, grpc) = if round % 2 == 0 {
-            let http = rate(&http, round, events, callers).await;
-            (http, rate(&grpc, round, events, callers).await)
+            let http = measure_rate(&http, round, events, callers).await;
+            (http, measure_rate(&grpc, round, events, callers).await)
         } else {
-            let grpc = rate(&grpc, round, events, callers).await;
-            (rate(&http, round, events, callers).await, grpc)
+            let grpc = measure_rate(&grpc, round, events, callers).await;
+            (measure_rate(&http, round, events, callers).await, grpc)
         };
         if round > 0 {
             println!("{round:>6} {http:>12.0} {grpc:>12.0} {:>6.2}", http / grpc);
@@ -68,28 +68,28 @@ async fn measure() {
 }
 
 /// Returns acknowledged events per second.
-async fn rate(way: &Way, round: usize, events: usize, callers: usize) -> f64 {
+async fn measure_rate(publisher: &PublishClient, round: usize, events: usize, callers: usize) -> f64 {
     let next = Arc::new(AtomicUsize::new(0));
-    let began = Instant::now();
+    let started_at = Instant::now();
     let callers = (0..callers).map(|_| {
-        let (way, next) = (way.clone(), Arc::clone(&next));
+        let (publisher, next) = (publisher.clone(), Arc::clone(&next));
         tokio::spawn(async move {
             loop {
                 let number = next.fetch_add(1, Ordering::Relaxed);
                 if number >= events {
                     return;
                 }
-                way.publish(number, format!("{round}-{number}")).await;
+                publisher.publish(number, format!("{round}-{number}")).await;
             }
         })
     });
     for caller in callers.collect::<Vec<_>>() {
         caller.await.unwrap();
     }
-    events as f64 / began.elapsed().as_secs_f64()
+    events as f64 / started_at.elapsed().as_secs_f64()
 }
 
-impl Way {
+impl PublishClient {
     async fn publish(&self, number: usize, key: String) {
         let filler = "x".repeat(PAYLOAD_BYTES);
         let payload = format!(r#"{{"number":{number},"filler":"{filler}"}}"#);
@@ -101,9 +101,9 @@ impl Way {
                     .header("content-type", "application/json")
                     .header("idempotency-key", format!("http-{key}"))
                     .body(payload);
-                let answer = request.send().await.unwrap();
-                assert_eq!(answer.status(), StatusCode::OK);
-                let receipt = answer.bytes().await.unwrap();
+                let response = request.send().await.unwrap();
+                assert_eq!(response.status(), StatusCode::OK);
+                let receipt = response.bytes().await.unwrap();
                 let receipt: serde_json::Value = serde_json::from_slice(&receipt).unwrap();
                 assert_eq!(receipt["duplicate"], false);
             }

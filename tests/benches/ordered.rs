@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use harness::api_client::{ApiClient, event};
 use harness::cluster::Cluster;
 use harness::eventually::eventually;
-use harness::postgres::{CREDENTIAL, Postgres};
-use harness::receiver::Receiver;
+use harness::postgres::{CREDENTIAL, PostgresServer};
+use harness::receiver::WebhookReceiver;
 use pushrail_api::v1;
 
 const ROUNDS: usize = 5;
@@ -27,12 +27,12 @@ async fn main() {
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }
-    let (server, receiver) = (Postgres::start().await, Receiver::start().await);
-    server.ask(
+    let (server, receiver) = (PostgresServer::start().await, WebhookReceiver::start().await);
+    server.query(
         "CREATE TABLE events (event_id text PRIMARY KEY, event_type text, accepted_at timestamptz, payload text); \
          GRANT INSERT, SELECT ON events TO pushrail",
     );
-    let cluster = Cluster::three().await;
+    let cluster = Cluster::start_three_nodes().await;
     let api = cluster.api(1);
     api.create_tenant("acme").await.unwrap();
     let url = server.url("?sslmode=require");
@@ -58,7 +58,7 @@ async fn main() {
             let mut seconds = [0.0; 2];
             // The runs with and without an ordering key take turns at going first.
             for index in [round % 2, 1 - round % 2] {
-                seconds[index] = drain(&api, kind, ["", "order-17"][index]).await;
+                seconds[index] = time_backlog_drain(&api, kind, ["", "order-17"][index]).await;
             }
             println!(
                 "{kind}: {:.2} s without a key, {:.2} s with one",
@@ -75,9 +75,9 @@ async fn main() {
 }
 
 /// Returns the seconds from resuming the destination until its backlog is recorded as delivered.
-async fn drain(api: &ApiClient, destination: &str, key: &str) -> f64 {
+async fn time_backlog_drain(api: &ApiClient, destination: &str, key: &str) -> f64 {
     api.pause("acme", destination).await.unwrap();
-    let one = v1::NewEvent {
+    let template = v1::NewEvent {
         ordering_key: key.to_owned(),
         ..event(
             "acme",
@@ -86,7 +86,7 @@ async fn drain(api: &ApiClient, destination: &str, key: &str) -> f64 {
         )
     };
     for _ in 0..EVENTS / CALL_EVENTS {
-        let events = (0..CALL_EVENTS).map(|_| one.clone()).collect();
+        let events = (0..CALL_EVENTS).map(|_| template.clone()).collect();
         let request = v1::PublishBatchRequest { events };
         api.publisher().publish_batch(request).await.unwrap();
     }
@@ -99,7 +99,7 @@ async fn drain(api: &ApiClient, destination: &str, key: &str) -> f64 {
     };
     let before = counts().await;
     assert_eq!(before.scheduled, EVENTS);
-    let began = Instant::now();
+    let started_at = Instant::now();
     api.resume("acme", destination).await.unwrap();
     eventually("all are delivered", Duration::from_secs(300), || async {
         let now = counts().await;
@@ -107,5 +107,5 @@ async fn drain(api: &ApiClient, destination: &str, key: &str) -> f64 {
         is_done.then_some(()).ok_or(format!("{now:?}"))
     })
     .await;
-    began.elapsed().as_secs_f64()
+    started_at.elapsed().as_secs_f64()
 }

@@ -10,9 +10,9 @@
 
 use std::path::Path;
 
-use harness::cluster::{Cluster, Shape};
-use harness::drain::drained;
-use harness::postgres::{CREDENTIAL, Postgres};
+use harness::cluster::{Cluster, ClusterOptions};
+use harness::drain::measure_drain_rate;
+use harness::postgres::{CREDENTIAL, PostgresServer};
 use pushrail_api::v1;
 
 const ROUNDS: usize = 9;
@@ -25,13 +25,13 @@ async fn main() {
     }
     let binaries = ["OLD", "NEW"].map(|name| std::env::var(name).expect("OLD and NEW name two binaries"));
     let events = std::env::var("EVENTS").map_or(100_000, |number| number.parse().unwrap());
-    let server = Postgres::start().await;
+    let server = PostgresServer::start().await;
     let mut rates = [Vec::new(), Vec::new()];
     println!("{:>6} {:>9} {:>9}", "round", "old/s", "new/s");
     for round in 0..ROUNDS {
         // The binaries take turns at going first.
         for index in [round % 2, 1 - round % 2] {
-            rates[index].push(measure(&server, Path::new(&binaries[index]), events).await);
+            rates[index].push(measure_rate(&server, Path::new(&binaries[index]), events).await);
         }
         println!("{round:>6} {:>9.0} {:>9.0}", rates[0][round], rates[1][round]);
     }
@@ -50,12 +50,12 @@ async fn main() {
     );
 }
 
-async fn measure(server: &Postgres, binary: &Path, events: usize) -> f64 {
-    server.ask(
+async fn measure_rate(server: &PostgresServer, binary: &Path, events: usize) -> f64 {
+    server.query(
         "DROP TABLE IF EXISTS events; CREATE TABLE events (event_id text PRIMARY KEY, event_type text, \
          accepted_at timestamptz, payload text); GRANT INSERT, SELECT ON events TO pushrail; CHECKPOINT",
     );
-    let cluster = Cluster::start(Shape::three().program(binary)).await;
+    let cluster = Cluster::start(ClusterOptions::three_nodes().with_program(binary)).await;
     let api = cluster.api(1);
     api.create_tenant("acme").await.unwrap();
     let destination = v1::CreateDestinationRequest {
@@ -70,5 +70,5 @@ async fn measure(server: &Postgres, binary: &Path, events: usize) -> f64 {
         ..Default::default()
     };
     api.destinations().create(destination).await.unwrap();
-    drained(&cluster, &api, "rows", 1, events, 1024).await
+    measure_drain_rate(&cluster, &api, "rows", 1, events, 1024).await
 }

@@ -14,14 +14,14 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use harness::cluster::{Cluster, Shape};
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::eventually::eventually;
-use harness::load::{Load, Plan};
+use harness::load::{LoadGenerator, LoadPlan};
 use harness::process::pushrail_binary;
-use harness::receiver::Receiver;
+use harness::receiver::WebhookReceiver;
 use pushrail_api::v1;
 
-const WAYS: [&str; 4] = ["plain", "filter", "transform", "private"];
+const VARIANTS: [&str; 4] = ["plain", "filter", "transform", "private"];
 const DESTINATIONS: usize = 12;
 const KEYS: &str = "credentials.keys=bench:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
 const RECIPIENT: &str = "age1ejvh2sgun7844d4lsxtm9htcqlwmpank5g2fvhv8adlvsg7xm9wswflkkn";
@@ -33,37 +33,37 @@ async fn main() {
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }
-    let receiver = Receiver::start().await;
-    let cluster = Cluster::start(Shape::three().set(KEYS)).await;
+    let receiver = WebhookReceiver::start().await;
+    let cluster = Cluster::start(ClusterOptions::three_nodes().with_setting(KEYS)).await;
     let mut others = Vec::new();
     if let Some(program) = std::env::var_os("OTHER") {
-        let start = || Cluster::start(Shape::three().program(Path::new(&program)));
+        let start = || Cluster::start(ClusterOptions::three_nodes().with_program(Path::new(&program)));
         others = vec![
             ("other", start().await),
-            ("its-format", upgraded(start().await).await),
+            ("its-format", upgrade_binaries(start().await).await),
         ];
     }
-    let chosen = std::env::var("WAYS").unwrap_or_else(|_| WAYS.join(","));
-    let mut ways: Vec<_> = chosen.split(',').map(|way| (way, &cluster)).collect();
+    let chosen = std::env::var("WAYS").unwrap_or_else(|_| VARIANTS.join(","));
+    let mut variants: Vec<_> = chosen.split(',').map(|variant| (variant, &cluster)).collect();
     assert!(
-        ways.iter().all(|(way, _)| WAYS.contains(way)),
-        "WAYS is {chosen}; there are {WAYS:?}"
+        variants.iter().all(|(variant, _)| VARIANTS.contains(variant)),
+        "WAYS is {chosen}; there are {VARIANTS:?}"
     );
-    ways.extend(others.iter().map(|(way, other)| (*way, other)));
-    for (tenant, cluster) in &ways {
+    variants.extend(others.iter().map(|(variant, other)| (*variant, other)));
+    for (tenant, cluster) in &variants {
         set_up(cluster, tenant, &receiver).await;
     }
-    let mut rates = vec![Vec::new(); ways.len()];
-    for round in 0..setting("ROUNDS", 31) {
-        for turn in 0..ways.len() {
-            let way = (round + turn) % ways.len();
-            let (tenant, cluster) = ways[way];
-            rates[way].push(rate(cluster, tenant, round).await);
-            receiver.forget();
+    let mut rates = vec![Vec::new(); variants.len()];
+    for round in 0..env_or_default("ROUNDS", 31) {
+        for turn in 0..variants.len() {
+            let variant = (round + turn) % variants.len();
+            let (tenant, cluster) = variants[variant];
+            rates[variant].push(measure_rate(cluster, tenant, round).await);
+            receiver.clear_requests();
         }
     }
     println!("{:<10} {:>10} {:>13}", "median", "events/s", "beside plain");
-    for ((tenant, _), own) in ways.iter().zip(&rates) {
+    for ((tenant, _), own) in variants.iter().zip(&rates) {
         let ratios = own.iter().zip(&rates[0]).map(|(own, plain)| own / plain);
         println!(
             "{tenant:<10} {:>10.0} {:>13.2}",
@@ -75,19 +75,19 @@ async fn main() {
 
 /// Restarts a cluster with this build's binary, but keeps the cluster's older data format. Comparing it with a cluster
 /// on the newest format shows the cost of the extra rows that the newest format stores.
-async fn upgraded(mut cluster: Cluster) -> Cluster {
+async fn upgrade_binaries(mut cluster: Cluster) -> Cluster {
     cluster.kill_all();
     for id in cluster.ids() {
-        cluster.node(id).run_with(&pushrail_binary());
+        cluster.node(id).set_program(&pushrail_binary());
         cluster.restart(id);
     }
-    cluster.ready().await;
+    cluster.wait_until_ready().await;
     cluster
 }
 
-async fn set_up(cluster: &Cluster, tenant: &str, receiver: &Receiver) {
+async fn set_up(cluster: &Cluster, tenant: &str, receiver: &WebhookReceiver) {
     let api = cluster.api(1);
-    let only = |way: &str, text: &str| (tenant == way).then(|| text.to_owned());
+    let only = |variant: &str, text: &str| (tenant == variant).then(|| text.to_owned());
     let request = v1::CreateTenantRequest {
         tenant: tenant.to_owned(),
         recipients: Vec::from_iter(only("private", RECIPIENT)),
@@ -106,7 +106,7 @@ async fn set_up(cluster: &Cluster, tenant: &str, receiver: &Receiver) {
             ..Default::default()
         };
         api.destinations().create(request).await.unwrap();
-        if !delivers() {
+        if !is_delivery_enabled() {
             api.pause(tenant, &name).await.unwrap();
         }
         let request = v1::CreateRouteRequest {
@@ -121,10 +121,10 @@ async fn set_up(cluster: &Cluster, tenant: &str, receiver: &Receiver) {
 }
 
 /// Returns events per second.
-async fn rate(cluster: &Cluster, tenant: &str, round: usize) -> f64 {
-    let events = setting("EVENTS", 2_000);
+async fn measure_rate(cluster: &Cluster, tenant: &str, round: usize) -> f64 {
+    let events = env_or_default("EVENTS", 2_000);
     let names: Vec<String> = (0..DESTINATIONS).map(|number| format!("hook-{number}")).collect();
-    let plan = Plan {
+    let plan = LoadPlan {
         tenants: vec![tenant.to_owned()],
         event_types: names.clone(),
         events,
@@ -133,10 +133,13 @@ async fn rate(cluster: &Cluster, tenant: &str, round: usize) -> f64 {
         payload_bytes: 800,
         name: round.to_string(),
     };
-    let began = Instant::now();
-    Load::start(cluster.apis(), plan).finish(LONG).await.unwrap();
+    let started_at = Instant::now();
+    LoadGenerator::start(cluster.apis(), plan)
+        .finish(LONG)
+        .await
+        .unwrap();
     let api = cluster.api(1);
-    for name in names.iter().filter(|_| delivers()) {
+    for name in names.iter().filter(|_| is_delivery_enabled()) {
         eventually("all are delivered", LONG, || async {
             let counts = api.destination(tenant, name).await.unwrap().counts.unwrap();
             assert_eq!(counts.dead, 0);
@@ -144,14 +147,14 @@ async fn rate(cluster: &Cluster, tenant: &str, round: usize) -> f64 {
         })
         .await;
     }
-    events as f64 / began.elapsed().as_secs_f64()
+    events as f64 / started_at.elapsed().as_secs_f64()
 }
 
-fn setting(name: &str, default: usize) -> usize {
+fn env_or_default(name: &str, default: usize) -> usize {
     std::env::var(name).map_or(default, |number| number.parse().unwrap())
 }
 
-fn delivers() -> bool {
+fn is_delivery_enabled() -> bool {
     std::env::var_os("DELIVER").is_some()
 }
 

@@ -11,12 +11,12 @@
 use std::process::Command;
 use std::time::Instant;
 
-use harness::api_client::Webhook;
+use harness::api_client::WebhookSpec;
 use harness::cluster::Cluster;
-use harness::postgres::Postgres;
+use harness::postgres::PostgresServer;
 use harness::process::pushrail_binary;
-use harness::receiver::Receiver;
-use harness::relay::{Relay, create_outbox};
+use harness::receiver::WebhookReceiver;
+use harness::relay::{RelayProcess, create_outbox};
 
 const ROUNDS: usize = 3;
 
@@ -27,12 +27,15 @@ async fn main() {
         return;
     }
     let events: u32 = std::env::var("EVENTS").map_or(100_000, |number| number.parse().unwrap());
-    let server = Postgres::start().await;
+    let server = PostgresServer::start().await;
     create_outbox(&server);
     let mut ratios = Vec::new();
     println!("{:>6} {:>9} {:>9}", "round", "bench/s", "relay/s");
     for round in 0..ROUNDS {
-        let (direct, relayed) = (publish_batches().await, relay(&server, events).await);
+        let (direct, relayed) = (
+            measure_batch_publish_rate().await,
+            measure_relay_rate(&server, events).await,
+        );
         println!("{round:>6} {direct:>9.0} {relayed:>9.0}");
         ratios.push(relayed / direct);
     }
@@ -41,8 +44,8 @@ async fn main() {
     assert!(ratios[ROUNDS / 2] >= 0.5, "the relay is too slow");
 }
 
-async fn publish_batches() -> f64 {
-    let mut cluster = Cluster::three().await;
+async fn measure_batch_publish_rate() -> f64 {
+    let mut cluster = Cluster::start_three_nodes().await;
     let nodes = [1, 2, 3].map(|id| cluster.node(id).client_address().to_string());
     let mut command = Command::new(pushrail_binary());
     command.args([
@@ -58,26 +61,26 @@ async fn publish_batches() -> f64 {
     report["modes"][0]["published_per_second"].as_f64().unwrap()
 }
 
-async fn relay(server: &Postgres, events: u32) -> f64 {
-    server.ask(&format!(
+async fn measure_relay_rate(server: &PostgresServer, events: u32) -> f64 {
+    server.query(&format!(
         "TRUNCATE pushrail_outbox; INSERT INTO pushrail_outbox (tenant, type, payload) \
          SELECT 'acme', 'order.paid', (SELECT '\"' || left(string_agg(' one item with the number ' || \
          left(md5(n || '.' || word), 16), ''), 1022) || '\"' FROM generate_series(1, 25) AS word) \
          FROM generate_series(1, {events}) AS n; CHECKPOINT"
     ));
-    let (mut cluster, receiver) = (Cluster::three().await, Receiver::start().await);
+    let (mut cluster, receiver) = (Cluster::start_three_nodes().await, WebhookReceiver::start().await);
     let api = cluster.api(1);
     api.create_tenant("acme").await.unwrap();
-    api.create_webhook(&Webhook::new("acme", "hook", &receiver.url("/hook")))
+    api.create_webhook(&WebhookSpec::new("acme", "hook", &receiver.url("/hook")))
         .await
         .unwrap();
     api.create_route("acme", "order.*", "hook").await.unwrap();
     api.pause("acme", "hook").await.unwrap();
 
     let start = Instant::now();
-    let relay = Relay::start(server, &mut cluster, "");
+    let relay = RelayProcess::start(server, &mut cluster, "");
     relay
-        .measures("published_total", |rows| rows >= f64::from(events))
+        .wait_for_metric("published_total", |rows| rows >= f64::from(events))
         .await;
     f64::from(events) / start.elapsed().as_secs_f64()
 }

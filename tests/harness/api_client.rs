@@ -27,7 +27,7 @@ pub struct ApiClient {
 
 /// The settings for creating a webhook destination with short retry delays.
 #[derive(Clone, Debug)]
-pub struct Webhook {
+pub struct WebhookSpec {
     /// The tenant.
     pub tenant: String,
     /// The destination's id.
@@ -35,9 +35,9 @@ pub struct Webhook {
     /// The webhook's URL.
     pub url: String,
     /// The delays before the retries.
-    pub waits: Vec<Duration>,
+    pub retry_delays: Vec<Duration>,
     /// The minimum retry delay after a sign of overload, such as a 503 or a timeout.
-    pub floor: Duration,
+    pub overload_delay_min: Duration,
     /// The retry window.
     pub window: Duration,
     /// The maximum number of concurrent attempts, or 0 for the default.
@@ -48,15 +48,15 @@ pub struct Webhook {
     pub hidden_headers: String,
 }
 
-impl Webhook {
+impl WebhookSpec {
     /// Creates the settings for a webhook with forty retries, a quarter of a second apart.
     pub fn new(tenant: &str, destination: &str, url: &str) -> Self {
         Self {
             tenant: tenant.to_owned(),
             destination: destination.to_owned(),
             url: url.to_owned(),
-            waits: vec![Duration::from_millis(250); 40],
-            floor: Duration::from_millis(250),
+            retry_delays: vec![Duration::from_millis(250); 40],
+            overload_delay_min: Duration::from_millis(250),
             window: Duration::from_secs(3600),
             concurrency: 0,
             headers: String::from("{}"),
@@ -67,10 +67,10 @@ impl Webhook {
 
 impl ApiClient {
     /// Creates a client for this address; it connects at its first call.
-    pub fn at(node: u64, address: SocketAddr) -> Self {
+    pub fn new(node: u64, address: SocketAddr) -> Self {
         let endpoint =
             Endpoint::from_shared(format!("http://{address}")).expect("a socket address makes a URI");
-        Self::over(node, endpoint)
+        Self::from_endpoint(node, endpoint)
     }
 
     /// Creates a client that uses TLS. `authority` is the PEM file of the certificate authority that signed the node's
@@ -80,10 +80,10 @@ impl ApiClient {
         let tls = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(pem));
         let endpoint =
             Endpoint::from_shared(format!("https://{address}")).expect("a socket address makes a URI");
-        Self::over(node, endpoint.tls_config(tls).expect("an authority"))
+        Self::from_endpoint(node, endpoint.tls_config(tls).expect("an authority"))
     }
 
-    fn over(node: u64, endpoint: Endpoint) -> Self {
+    fn from_endpoint(node: u64, endpoint: Endpoint) -> Self {
         let channel = endpoint
             .connect_timeout(Duration::from_secs(1))
             .timeout(Duration::from_secs(20))
@@ -170,7 +170,7 @@ impl ApiClient {
     }
 
     /// Creates a webhook; returns its secret.
-    pub async fn create_webhook(&self, webhook: &Webhook) -> Result<String, Status> {
+    pub async fn create_webhook(&self, webhook: &WebhookSpec) -> Result<String, Status> {
         let request = v1::CreateDestinationRequest {
             tenant: webhook.tenant.clone(),
             destination: webhook.destination.clone(),
@@ -186,10 +186,10 @@ impl ApiClient {
             },
             retry: Some(v1::RetryPolicy {
                 waits: Some(v1::retry_policy::Waits::Explicit(v1::ExplicitWaits {
-                    waits: webhook.waits.iter().copied().map(proto_duration).collect(),
+                    waits: webhook.retry_delays.iter().copied().map(proto_duration).collect(),
                 })),
                 window: Some(proto_duration(webhook.window)),
-                floor: Some(proto_duration(webhook.floor)),
+                floor: Some(proto_duration(webhook.overload_delay_min)),
             }),
             concurrency: webhook.concurrency,
             request_id: format!("destination-{}-{}", webhook.tenant, webhook.destination),
@@ -324,7 +324,7 @@ impl ApiClient {
     }
 
     /// Lists dead letters of one destination.
-    pub async fn dead_letters_of(
+    pub async fn list_dead_letters(
         &self,
         tenant: &str,
         destination: &str,
@@ -341,7 +341,7 @@ impl ApiClient {
 }
 
 /// Returns incompressible bytes. The same seed always gives the same bytes.
-pub fn incompressible(seed: u64, bytes: usize) -> Vec<u8> {
+pub fn incompressible_bytes(seed: u64, bytes: usize) -> Vec<u8> {
     let mut state = seed + 1;
     let mut next = || {
         // This is Knuth's MMIX generator. Its high bits are the most random.
@@ -367,14 +367,14 @@ pub fn event(tenant: &str, event_type: &str, payload: impl Into<Vec<u8>>) -> v1:
 
 /// Returns the consistency level that reads the node's own state. That state can lack a write that the same node has
 /// acknowledged, so use [`linearizable`] unless the test is about one node's copy.
-pub fn local() -> v1::Consistency {
+pub fn local_consistency() -> v1::Consistency {
     v1::Consistency {
         level: Some(v1::consistency::Level::Local(v1::consistency::Local {})),
     }
 }
 
 /// Returns the consistency level that reads a state at least as recent as the consistency token.
-pub fn at_least(token: &str) -> v1::Consistency {
+pub fn at_least_token(token: &str) -> v1::Consistency {
     v1::Consistency {
         level: Some(v1::consistency::Level::AtLeast(token.to_owned())),
     }

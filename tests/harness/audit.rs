@@ -10,27 +10,27 @@ use pushrail_api::v1;
 
 use crate::api_client::{ApiClient, linearizable};
 use crate::eventually::poll;
-use crate::load::Acknowledged;
-use crate::receiver::{Receiver, Signature};
+use crate::load::AcknowledgedEvent;
+use crate::receiver::{SignatureCheck, WebhookReceiver};
 
-const ASKED_AT_ONCE: usize = 32;
+const CONCURRENT_QUERIES: usize = 32;
 
 /// A destination and its receiver.
 #[derive(Clone)]
-pub struct Endpoint {
+pub struct WebhookEndpoint {
     /// The tenant.
     pub tenant: String,
     /// The destination's id.
     pub destination: String,
     /// The receiver.
-    pub receiver: Arc<Receiver>,
+    pub receiver: Arc<WebhookReceiver>,
     /// The destination's path at the receiver.
     pub path: String,
 }
 
 /// The results for all acknowledged events.
 #[derive(Debug, Default)]
-pub struct Audit {
+pub struct AuditReport {
     /// Deliveries that arrived.
     pub delivered: usize,
     /// Deliveries with more than one attempt.
@@ -43,9 +43,9 @@ pub struct Audit {
     pub faults: Vec<String>,
 }
 
-impl Audit {
+impl AuditReport {
     /// The number of dead letters.
-    pub fn dead_letters(&self) -> usize {
+    pub fn dead_letter_count(&self) -> usize {
         self.dead.values().sum()
     }
 
@@ -61,7 +61,11 @@ impl Audit {
 }
 
 /// Waits until none of these destinations has a scheduled delivery.
-pub async fn settled(api: &ApiClient, endpoints: &[Endpoint], within: Duration) -> Result<(), String> {
+pub async fn wait_until_drained(
+    api: &ApiClient,
+    endpoints: &[WebhookEndpoint],
+    within: Duration,
+) -> Result<(), String> {
     poll(within, || async {
         let mut waiting = Vec::new();
         for endpoint in endpoints {
@@ -85,16 +89,20 @@ pub async fn settled(api: &ApiClient, endpoints: &[Endpoint], within: Duration) 
 }
 
 /// Compares the record of every acknowledged event, read from one node, with the requests that the receivers got.
-pub async fn audit(api: &ApiClient, acknowledged: &[Acknowledged], endpoints: &[Endpoint]) -> Audit {
-    let mut audit = Audit::default();
-    let taken: BTreeMap<(&str, &str), BTreeMap<String, usize>> = endpoints
+pub async fn audit_deliveries(
+    api: &ApiClient,
+    acknowledged: &[AcknowledgedEvent],
+    endpoints: &[WebhookEndpoint],
+) -> AuditReport {
+    let mut audit = AuditReport::default();
+    let accepted: BTreeMap<(&str, &str), BTreeMap<String, usize>> = endpoints
         .iter()
         .map(|endpoint| {
-            let of = (endpoint.tenant.as_str(), endpoint.destination.as_str());
-            (of, endpoint.receiver.taken(&endpoint.path))
+            let key = (endpoint.tenant.as_str(), endpoint.destination.as_str());
+            (key, endpoint.receiver.accepted_counts(&endpoint.path))
         })
         .collect();
-    audit.duplicates = taken
+    audit.duplicates = accepted
         .values()
         .flat_map(BTreeMap::values)
         .map(|times| times - 1)
@@ -102,9 +110,9 @@ pub async fn audit(api: &ApiClient, acknowledged: &[Acknowledged], endpoints: &[
 
     for endpoint in endpoints {
         for request in endpoint.receiver.requests_to(&endpoint.path) {
-            if let Signature::Invalid(why) = request.signature {
+            if let SignatureCheck::Invalid(reason) = request.signature {
                 audit.faults.push(format!(
-                    "a request for {} is signed wrongly: {why}",
+                    "a request for {} is signed wrongly: {reason}",
                     request.webhook_id
                 ));
             }
@@ -112,59 +120,64 @@ pub async fn audit(api: &ApiClient, acknowledged: &[Acknowledged], endpoints: &[
     }
 
     let mut ids = BTreeSet::new();
-    for one in acknowledged {
-        if !ids.insert(&one.event) {
+    for acked in acknowledged {
+        if !ids.insert(&acked.event) {
             audit
                 .faults
-                .push(format!("two acknowledgements share the id {}", one.event));
+                .push(format!("two acknowledgements share the id {}", acked.event));
         }
     }
 
-    let mut stories = futures::stream::iter(acknowledged)
-        .map(|one| async move { (one, api.explain(&one.tenant, &one.event, linearizable()).await) })
-        .buffer_unordered(ASKED_AT_ONCE);
-    while let Some((one, story)) = stories.next().await {
-        match story {
+    let mut explanations = futures::stream::iter(acknowledged)
+        .map(|acked| async move {
+            (
+                acked,
+                api.explain(&acked.tenant, &acked.event, linearizable()).await,
+            )
+        })
+        .buffer_unordered(CONCURRENT_QUERIES);
+    while let Some((acked, explanation)) = explanations.next().await {
+        match explanation {
             Err(status) => audit
                 .faults
-                .push(format!("{} is acknowledged and unknown: {status}", one.event)),
-            Ok(story) => audit.judge(one, &story, &taken),
+                .push(format!("{} is acknowledged and unknown: {status}", acked.event)),
+            Ok(explanation) => audit.check_event(acked, &explanation, &accepted),
         }
     }
     audit
 }
 
-impl Audit {
-    fn judge(
+impl AuditReport {
+    fn check_event(
         &mut self,
-        one: &Acknowledged,
-        story: &v1::ExplainEventResponse,
-        taken: &BTreeMap<(&str, &str), BTreeMap<String, usize>>,
+        acked: &AcknowledgedEvent,
+        explanation: &v1::ExplainEventResponse,
+        accepted: &BTreeMap<(&str, &str), BTreeMap<String, usize>>,
     ) {
-        if story.deliveries.len() != usize::try_from(one.deliveries).unwrap_or(usize::MAX) {
-            let found = story.deliveries.len();
+        if explanation.deliveries.len() != usize::try_from(acked.deliveries).unwrap_or(usize::MAX) {
+            let found = explanation.deliveries.len();
             self.faults.push(format!(
                 "{} was acknowledged with {} deliveries and has {found}",
-                one.event, one.deliveries
+                acked.event, acked.deliveries
             ));
         }
-        if usize::try_from(story.payload_bytes) != Ok(one.payload.len()) {
+        if usize::try_from(explanation.payload_bytes) != Ok(acked.payload.len()) {
             self.faults.push(format!(
                 "{} has a payload of {} bytes",
-                one.event, story.payload_bytes
+                acked.event, explanation.payload_bytes
             ));
         }
-        for explained in &story.deliveries {
+        for explained in &explanation.deliveries {
             let Some(delivery) = &explained.delivery else {
                 self.faults
-                    .push(format!("{}: a delivery without itself", one.event));
+                    .push(format!("{}: a delivery without itself", acked.event));
                 continue;
             };
             self.retried += usize::from(explained.attempts.len() > 1);
-            let of = (one.tenant.as_str(), delivery.destination.as_str());
-            let times = taken
-                .get(&of)
-                .and_then(|of| of.get(&one.event))
+            let key = (acked.tenant.as_str(), delivery.destination.as_str());
+            let times = accepted
+                .get(&key)
+                .and_then(|counts| counts.get(&acked.event))
                 .copied()
                 .unwrap_or(0);
             match delivery.state() {
@@ -172,25 +185,25 @@ impl Audit {
                     self.delivered += 1;
                     if times == 0 {
                         self.faults.push(format!(
-                            "{} is delivered to {of:?}, which never took it",
-                            one.event
+                            "{} is delivered to {key:?}, which never took it",
+                            acked.event
                         ));
                     }
                 }
-                v1::DeliveryState::Dead => self.count_dead(&one.event, delivery, explained),
+                v1::DeliveryState::Dead => self.count_dead_letter(&acked.event, delivery, explained),
                 v1::DeliveryState::Scheduled
                 | v1::DeliveryState::Expired
                 | v1::DeliveryState::Discarded
                 | v1::DeliveryState::Cancelled
                 | v1::DeliveryState::Unspecified => {
                     self.faults
-                        .push(format!("{} to {of:?} is {:?}", one.event, delivery.state()));
+                        .push(format!("{} to {key:?} is {:?}", acked.event, delivery.state()));
                 }
             }
         }
     }
 
-    fn count_dead(&mut self, event: &str, delivery: &v1::Delivery, explained: &v1::ExplainedDelivery) {
+    fn count_dead_letter(&mut self, event: &str, delivery: &v1::Delivery, explained: &v1::ExplainedDelivery) {
         let last = explained
             .attempts
             .last()
@@ -203,10 +216,10 @@ impl Audit {
         if delivery.death_reason() == v1::DeathReason::Unspecified {
             self.faults.push(format!("{event} is dead without a reason"));
         }
-        let word =
+        let label =
             |name: &str, prefix: &str| name.trim_start_matches(prefix).to_lowercase().replace('_', " ");
-        let reason = word(delivery.death_reason().as_str_name(), "DEATH_REASON_");
-        let cause = word(failure.cause().as_str_name(), "CAUSE_");
+        let reason = label(delivery.death_reason().as_str_name(), "DEATH_REASON_");
+        let cause = label(failure.cause().as_str_name(), "CAUSE_");
         let status = status.map(|status| format!(" ({status})")).unwrap_or_default();
         *self.dead.entry(format!("{reason}, {cause}{status}")).or_default() += 1;
     }

@@ -15,7 +15,7 @@ use crate::process::{OnHarnessExit, Process};
 pub const CREDENTIAL: &str = r#"{"user":"pushrail","password":"correct horse"}"#;
 
 /// A server with an empty directory.
-pub struct ClickHouse {
+pub struct ClickHouseServer {
     http: ReservedPort,
     _tcp: ReservedPort,
     process: Option<Process>,
@@ -23,7 +23,7 @@ pub struct ClickHouse {
     directory: TempDir,
 }
 
-impl ClickHouse {
+impl ClickHouseServer {
     /// Starts a server.
     ///
     /// # Panics
@@ -60,7 +60,7 @@ impl ClickHouse {
             process: None,
             directory,
         };
-        server.up().await;
+        server.restart().await;
         server
     }
 
@@ -70,20 +70,20 @@ impl ClickHouse {
     }
 
     /// Starts the server again.
-    pub async fn up(&mut self) {
+    pub async fn restart(&mut self) {
         let config = self.directory.path().join("config.xml");
         let args = [format!("--config-file={}", config.display())];
         let log = self.directory.path().join("log");
         let process = Process::spawn(Path::new("clickhouse-server"), &args, OnHarnessExit::Kill, &log);
         self.process = Some(process.expect("start clickhouse-server; `tests/run` installs it"));
         eventually("ClickHouse answers", Duration::from_secs(30), || async {
-            self.try_ask("SELECT 1").await.map(drop)
+            self.try_query("SELECT 1").await.map(drop)
         })
         .await;
     }
 
     /// Kills the server.
-    pub fn down(&mut self) {
+    pub fn kill(&mut self) {
         self.process = None;
     }
 
@@ -91,11 +91,11 @@ impl ClickHouse {
     ///
     /// # Panics
     /// If the server rejects the statement.
-    pub async fn ask(&self, statement: &str) -> String {
-        self.try_ask(statement).await.expect("an answer of ClickHouse")
+    pub async fn query(&self, statement: &str) -> String {
+        self.try_query(statement).await.expect("an answer of ClickHouse")
     }
 
-    async fn try_ask(&self, statement: &str) -> Result<String, String> {
+    async fn try_query(&self, statement: &str) -> Result<String, String> {
         let request = http::request(http::Method::POST, self.http.address(), "/");
         let (status, body) = http::send(request.body(statement.to_owned())).await?;
         if status == 200 {

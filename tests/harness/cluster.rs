@@ -10,20 +10,20 @@ use pushrail_api::v1;
 use tempfile::TempDir;
 
 use crate::api_client::{ApiClient, linearizable};
-pub use crate::cluster::shape::Shape;
+pub use crate::cluster::options::ClusterOptions;
 use crate::eventually::eventually;
 use crate::http;
 use crate::node::Node;
 use crate::process::Signal;
 use crate::proxy::SimulatedNetwork;
-use crate::tls::Secured;
+use crate::tls::TlsPorts;
 
-mod shape;
+mod options;
 
 /// The time that a cluster may take to form or to recover, even on a loaded machine.
-pub const READY_WITHIN: Duration = Duration::from_secs(30);
+pub const READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time that a majority may take to elect a leader.
-pub const LEADER_WITHIN: Duration = Duration::from_secs(15);
+pub const ELECTION_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A cluster.
 pub struct Cluster {
@@ -36,52 +36,52 @@ pub struct Cluster {
 
 impl Cluster {
     /// Starts a ready cluster of three nodes.
-    pub async fn three() -> Self {
-        Self::start(Shape::three()).await
+    pub async fn start_three_nodes() -> Self {
+        Self::start(ClusterOptions::three_nodes()).await
     }
 
     /// Starts a ready cluster.
-    pub async fn start(shape: Shape) -> Self {
-        let mut cluster = Self::unformed(shape).await;
+    pub async fn start(options: ClusterOptions) -> Self {
+        let mut cluster = Self::new_unstarted(options).await;
         for id in cluster.ids() {
             cluster.restart(id);
         }
-        cluster.form().await;
-        cluster.ready().await;
+        cluster.initialize().await;
+        cluster.wait_until_ready().await;
         cluster
     }
 
     /// Creates the nodes without starting them.
-    pub async fn unformed(shape: Shape) -> Self {
+    pub async fn new_unstarted(options: ClusterOptions) -> Self {
         let directory = tempfile::Builder::new()
             .prefix("pushrail-")
             .tempdir()
             .expect("a temporary directory");
-        let mut nodes: Vec<Node> = (1..=shape.nodes)
-            .map(|id| Node::new(id, directory.path(), &shape.settings))
+        let mut nodes: Vec<Node> = (1..=options.nodes)
+            .map(|id| Node::new(id, directory.path(), &options.settings))
             .collect();
         for node in &mut nodes {
-            node.outlives(shape.outlives);
-            if let Some(program) = &shape.program {
-                node.run_with(program);
+            node.set_lifetime(options.lifetime);
+            if let Some(program) = &options.program {
+                node.set_program(program);
             }
-            if let Some((certificates, secured)) = &shape.certificates {
+            if let Some((certificates, secured)) = &options.certificates {
                 for setting in certificates.settings(node.id(), *secured) {
-                    node.set(setting);
+                    node.add_setting(setting);
                 }
-                if *secured == Secured::All {
-                    node.trust(&certificates.authority());
+                if *secured == TlsPorts::All {
+                    node.trust_authority(&certificates.authority_path());
                 }
             }
-            if shape.settable_walls {
-                node.settable_wall();
+            if options.fake_clocks {
+                node.enable_fake_wall_clock();
             }
-            if let Some(path) = &shape.stderr {
-                node.stderr(path);
+            if let Some(path) = &options.stderr {
+                node.redirect_stderr(path);
             }
         }
         let mut network = None;
-        if shape.cuttable {
+        if options.partitionable {
             let behind: Vec<_> = nodes
                 .iter()
                 .map(|node| (node.id(), node.peer_address()))
@@ -92,16 +92,16 @@ impl Cluster {
         Self {
             nodes,
             network,
-            settings: shape.settings,
+            settings: options.settings,
             directory,
         }
     }
 
     /// Forms the cluster from the running nodes.
-    pub async fn form(&self) {
-        let request = self.members();
+    pub async fn initialize(&self) {
+        let request = self.init_request();
         let api = self.api(1);
-        eventually("the cluster forms", READY_WITHIN, || async {
+        eventually("the cluster forms", READY_TIMEOUT, || async {
             let formed = api.cluster().init(request.clone()).await;
             formed.map(drop).map_err(|status| status.to_string())
         })
@@ -109,9 +109,13 @@ impl Cluster {
     }
 
     /// Returns the request that forms the cluster.
-    pub fn members(&self) -> v1::InitClusterRequest {
+    pub fn init_request(&self) -> v1::InitClusterRequest {
         v1::InitClusterRequest {
-            members: self.nodes.iter().map(|node| self.member(node)).collect(),
+            members: self
+                .nodes
+                .iter()
+                .map(|node| self.member_addresses(node))
+                .collect(),
         }
     }
 
@@ -123,7 +127,7 @@ impl Cluster {
         self.nodes.push(node);
         self.restart(id);
         // Poll the HTTP port, because a node opens that port last.
-        eventually("the new node serves", READY_WITHIN, || {
+        eventually("the new node serves", READY_TIMEOUT, || {
             http::get(address, "/healthz")
         })
         .await;
@@ -132,26 +136,26 @@ impl Cluster {
     /// Returns a node's addresses in the form that membership requests use.
     pub fn addresses(&self, id: u64) -> v1::MemberAddresses {
         let node = self.nodes.iter().find(|node| node.id() == id);
-        self.member(node.expect("a node of this cluster"))
+        self.member_addresses(node.expect("a node of this cluster"))
     }
 
     /// Waits until the cluster's members are exactly the nodes in `ids`, all of them vote, and none is being removed.
-    pub async fn consists_of(&self, ids: &[u64]) {
+    pub async fn wait_for_members(&self, ids: &[u64]) {
         let api = self.api(*ids.first().expect("a member"));
-        eventually("the members are as they were wanted", READY_WITHIN, || async {
+        eventually("the members are as they were wanted", READY_TIMEOUT, || async {
             let status = api.status().await.map_err(|status| status.to_string())?;
             let settled = status
                 .members
                 .iter()
                 .all(|member| !member.joining && !member.removing);
-            let members: Vec<u64> = status.members.iter().map(node_of).collect();
+            let members: Vec<u64> = status.members.iter().map(member_id).collect();
             let done = status.leader_node != 0 && settled && members == ids;
-            done.then_some(()).ok_or_else(|| brief(&status))
+            done.then_some(()).ok_or_else(|| format_status(&status))
         })
         .await;
     }
 
-    fn member(&self, node: &Node) -> v1::MemberAddresses {
+    fn member_addresses(&self, node: &Node) -> v1::MemberAddresses {
         let peer = match &self.network {
             Some(network) => network.address(node.id()),
             None => node.peer_address(),
@@ -165,15 +169,15 @@ impl Cluster {
     }
 
     /// Waits until every running node serves requests, one is the leader, and every shard has a running owner.
-    pub async fn ready(&mut self) {
-        let running: Vec<u64> = self.running();
+    pub async fn wait_until_ready(&mut self) {
+        let running: Vec<u64> = self.running_nodes();
         let apis: Vec<ApiClient> = running.iter().map(|id| self.api(*id)).collect();
         for node in &mut self.nodes {
-            if let Err(why) = node.check() {
-                panic!("{why}");
+            if let Err(reason) = node.check_not_crashed() {
+                panic!("{reason}");
             }
         }
-        eventually("every running node is ready", READY_WITHIN, || async {
+        eventually("every running node is ready", READY_TIMEOUT, || async {
             for api in &apis {
                 let status = api
                     .status()
@@ -182,15 +186,15 @@ impl Cluster {
                 let owned: u32 = status
                     .members
                     .iter()
-                    .filter(|member| running.contains(&node_of(member)))
+                    .filter(|member| running.contains(&member_id(member)))
                     .map(|member| member.shards_owned)
                     .sum();
                 let behind = status.members.iter().any(|member| {
-                    running.contains(&node_of(member))
+                    running.contains(&member_id(member))
                         && (member.lease_remaining.is_none() || member.lag_entries > 100)
                 });
                 if status.leader_node == 0 || owned != 1024 || behind {
-                    return Err(format!("node {} says {}", api.node(), brief(&status)));
+                    return Err(format!("node {} says {}", api.node(), format_status(&status)));
                 }
             }
             Ok(())
@@ -200,22 +204,22 @@ impl Cluster {
 
     /// Waits until a node owns about as many shards as the others. A restarted node is ready first, and gets its shards
     /// only later.
-    pub async fn has_its_share(&self, id: u64) {
+    pub async fn wait_for_shard_share(&self, id: u64) {
         let apis = self.apis();
         let share = 1024 / (u32::try_from(apis.len()).expect("a few nodes") + 1);
-        eventually("the node has its share of the shards", READY_WITHIN, || async {
+        eventually("the node has its share of the shards", READY_TIMEOUT, || async {
             let status = apis[0].status().await.map_err(|status| status.to_string())?;
-            let member = status.members.iter().find(|member| node_of(member) == id);
+            let member = status.members.iter().find(|member| member_id(member) == id);
             match member.is_some_and(|member| member.shards_owned >= share) {
                 true => Ok(()),
-                false => Err(brief(&status)),
+                false => Err(format_status(&status)),
             }
         })
         .await;
     }
 
     /// Creates a cluster from existing nodes that are not running.
-    pub fn of(nodes: Vec<Node>, directory: TempDir) -> Self {
+    pub fn from_nodes(nodes: Vec<Node>, directory: TempDir) -> Self {
         Self {
             nodes,
             network: None,
@@ -230,10 +234,10 @@ impl Cluster {
     }
 
     /// The ids of the running nodes.
-    pub fn running(&self) -> Vec<u64> {
+    pub fn running_nodes(&self) -> Vec<u64> {
         self.nodes
             .iter()
-            .filter(|node| node.runs())
+            .filter(|node| node.is_running())
             .map(Node::id)
             .collect()
     }
@@ -262,11 +266,11 @@ impl Cluster {
 
     /// The running nodes' addresses for health checks and metrics.
     pub fn http_addresses(&self) -> Vec<SocketAddr> {
-        let running = self.nodes.iter().filter(|node| node.runs());
+        let running = self.nodes.iter().filter(|node| node.is_running());
         running.map(Node::http_address).collect()
     }
 
-    /// The proxied network between the nodes. The cluster must have been created with `Shape::cuttable`.
+    /// The proxied network between the nodes. The cluster must have been created with `ClusterOptions::cuttable`.
     pub fn network(&self) -> &SimulatedNetwork {
         self.network
             .as_ref()
@@ -279,8 +283,8 @@ impl Cluster {
     }
 
     /// Leaves all processes running and keeps the files; returns the directory and the process ids.
-    pub fn let_be(mut self) -> (PathBuf, Vec<u32>) {
-        let pids = self.nodes.iter_mut().filter_map(Node::let_be).collect();
+    pub fn detach(mut self) -> (PathBuf, Vec<u32>) {
+        let pids = self.nodes.iter_mut().filter_map(Node::detach).collect();
         self.directory.disable_cleanup(true);
         (self.directory(), pids)
     }
@@ -317,12 +321,12 @@ impl Cluster {
 
     /// The leader that the running nodes agree on.
     pub async fn leader(&self) -> u64 {
-        self.leader_among(&self.running()).await
+        self.leader_among(&self.running_nodes()).await
     }
 
     /// The leader that these nodes agree on, which must be one of them.
     pub async fn leader_among(&self, ids: &[u64]) -> u64 {
-        eventually("a leader", LEADER_WITHIN, || async {
+        eventually("a leader", ELECTION_TIMEOUT, || async {
             let mut found = Vec::new();
             for id in ids {
                 let status = self
@@ -345,16 +349,16 @@ impl Cluster {
     /// A running node that is not the leader.
     pub async fn follower(&self) -> u64 {
         let leader = self.leader().await;
-        self.running()
+        self.running_nodes()
             .into_iter()
             .find(|id| *id != leader)
             .expect("a cluster of more than one")
     }
 
     /// Waits until the running nodes have applied all committed entries, and returns the commit index.
-    pub async fn level(&self) -> u64 {
-        let running = self.running();
-        eventually("all nodes have applied the same", READY_WITHIN, || async {
+    pub async fn wait_until_applied(&self) -> u64 {
+        let running = self.running_nodes();
+        eventually("all nodes have applied the same", READY_TIMEOUT, || async {
             let leader = self.leader_among(&running).await;
             let status = self
                 .api(leader)
@@ -364,21 +368,21 @@ impl Cluster {
             let level = status
                 .members
                 .iter()
-                .filter(|member| running.contains(&node_of(member)))
+                .filter(|member| running.contains(&member_id(member)))
                 .all(|member| member.applied_index >= status.committed_index);
             level
                 .then_some(status.committed_index)
-                .ok_or_else(|| brief(&status))
+                .ok_or_else(|| format_status(&status))
         })
         .await
     }
 
     /// Waits until every running node has applied all writes that were acknowledged before this call. Unlike
-    /// [`Cluster::level`], it does not need the log to stop growing.
-    pub async fn catch_up(&self) {
-        for id in self.running() {
+    /// [`Cluster::wait_until_applied`], it does not need the log to stop growing.
+    pub async fn wait_for_catch_up(&self) {
+        for id in self.running_nodes() {
             let api = self.api(id);
-            eventually("the node catches up", READY_WITHIN, || async {
+            eventually("the node catches up", READY_TIMEOUT, || async {
                 let request = v1::ListTenantsRequest {
                     page_size: 1,
                     consistency: Some(linearizable()),
@@ -392,10 +396,10 @@ impl Cluster {
     }
 
     /// Panics if a node exited unexpectedly.
-    pub fn check(&mut self) {
+    pub fn assert_no_crashes(&mut self) {
         for node in &mut self.nodes {
-            if let Err(why) = node.check() {
-                panic!("{why}");
+            if let Err(reason) = node.check_not_crashed() {
+                panic!("{reason}");
             }
         }
     }
@@ -404,7 +408,7 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            let logs: Vec<String> = self.nodes.iter().map(Node::tail).collect();
+            let logs: Vec<String> = self.nodes.iter().map(Node::log_tail).collect();
             // Ignore the error if stderr is closed.
             drop(writeln!(std::io::stderr(), "{}", logs.join("\n")));
         }
@@ -412,19 +416,19 @@ impl Drop for Cluster {
 }
 
 /// Returns the id of a member.
-pub fn node_of(member: &v1::Member) -> u64 {
+pub fn member_id(member: &v1::Member) -> u64 {
     member.addresses.as_ref().map_or(0, |addresses| addresses.node)
 }
 
 /// Formats a status as one line.
-pub fn brief(status: &v1::ClusterStatusResponse) -> String {
+pub fn format_status(status: &v1::ClusterStatusResponse) -> String {
     let members: Vec<String> = status
         .members
         .iter()
         .map(|member| {
             format!(
                 "{}: live {:?}, applied {}, lag {}, lease {:?}, shards {}",
-                node_of(member),
+                member_id(member),
                 member.live,
                 member.applied_index,
                 member.lag_entries,

@@ -5,15 +5,14 @@
 
 pub use pushrail_jepsen::{eventually, hostile, ports, process, proxy, sockets};
 
-mod answering;
 pub mod api_client;
 pub mod audit;
-pub mod behaviour;
-pub mod brake;
 pub mod clickhouse;
 pub mod cluster;
 pub mod drain;
 pub mod fairness;
+pub mod fake_clock;
+pub mod hanging_receiver;
 pub mod http;
 pub mod load;
 pub mod node;
@@ -22,6 +21,7 @@ pub mod publishers;
 pub mod receiver;
 pub mod relay;
 pub mod released;
-pub mod silent;
+pub mod response_script;
+mod responses;
+pub mod thread_pause;
 pub mod tls;
-pub mod wall;

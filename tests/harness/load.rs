@@ -14,7 +14,7 @@ use crate::eventually::{PollBackoff, poll};
 
 /// The parameters of a load.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct LoadPlan {
     /// The tenants, which are used in turn.
     pub tenants: Vec<String>,
     /// The event types, which are used in turn.
@@ -33,7 +33,7 @@ pub struct Plan {
 
 /// An acknowledged event.
 #[derive(Clone, Debug)]
-pub struct Acknowledged {
+pub struct AcknowledgedEvent {
     /// The event's id.
     pub event: String,
     /// The tenant.
@@ -53,33 +53,33 @@ pub struct Acknowledged {
 }
 
 #[derive(Default)]
-struct Record {
-    acknowledged: BTreeMap<usize, Acknowledged>,
-    repeats: usize,
+struct LoadStats {
+    acknowledged: BTreeMap<usize, AcknowledgedEvent>,
+    retries: usize,
     last_error: Option<String>,
 }
 
-struct Shared {
-    plan: Plan,
+struct SharedLoadState {
+    plan: LoadPlan,
     apis: Vec<ApiClient>,
     next: AtomicUsize,
     // The publishing tasks start a batch only if the number of its first event is below this limit. Lowering the limit
     // stops the load.
     end: AtomicUsize,
-    record: Mutex<Record>,
+    record: Mutex<LoadStats>,
 }
 
 /// A running load.
-pub struct Load {
-    shared: Arc<Shared>,
+pub struct LoadGenerator {
+    shared: Arc<SharedLoadState>,
     callers: Vec<AbortOnDropHandle<()>>,
-    began: Instant,
+    started_at: Instant,
 }
 
-impl Load {
+impl LoadGenerator {
     /// Starts to publish through these nodes in turn.
-    pub fn start(apis: Vec<ApiClient>, plan: Plan) -> Self {
-        let shared = Arc::new(Shared {
+    pub fn start(apis: Vec<ApiClient>, plan: LoadPlan) -> Self {
+        let shared = Arc::new(SharedLoadState {
             apis,
             next: AtomicUsize::new(0),
             end: AtomicUsize::new(plan.events),
@@ -92,29 +92,29 @@ impl Load {
         Self {
             shared,
             callers,
-            began: Instant::now(),
+            started_at: Instant::now(),
         }
     }
 
     /// The number of acknowledged events.
-    pub fn acknowledged(&self) -> usize {
-        self.shared.record().acknowledged.len()
+    pub fn acknowledged_count(&self) -> usize {
+        self.shared.lock_stats().acknowledged.len()
     }
 
     /// The number of retried calls.
-    pub fn repeats(&self) -> usize {
-        self.shared.record().repeats
+    pub fn retry_count(&self) -> usize {
+        self.shared.lock_stats().retries
     }
 
     /// When the load started.
-    pub fn began(&self) -> Instant {
-        self.began
+    pub fn started_at(&self) -> Instant {
+        self.started_at
     }
 
     /// Waits until this many events are acknowledged.
-    pub async fn reaches(&self, events: usize, within: Duration) {
+    pub async fn wait_for_acknowledged(&self, events: usize, within: Duration) {
         let reached = poll(within, || async {
-            let record = self.shared.record();
+            let record = self.shared.lock_stats();
             let count = record.acknowledged.len();
             (count >= events).then_some(()).ok_or(format!(
                 "{count} acknowledged; last error {:?}",
@@ -122,19 +122,21 @@ impl Load {
             ))
         })
         .await;
-        if let Err(saw) = reached {
-            panic!("{events} acknowledgements: not within {within:?}; last saw: {saw}");
+        if let Err(last_seen) = reached {
+            panic!("{events} acknowledgements: not within {within:?}; last saw: {last_seen}");
         }
     }
 
     /// Stops publishing new events, and waits until the events in progress are acknowledged.
-    pub async fn stop(self, within: Duration) -> Vec<Acknowledged> {
+    pub async fn stop(self, within: Duration) -> Vec<AcknowledgedEvent> {
         self.shared.end.store(0, Ordering::SeqCst);
-        self.finish(within).await.unwrap_or_else(|why| panic!("{why}"))
+        self.finish(within)
+            .await
+            .unwrap_or_else(|reason| panic!("{reason}"))
     }
 
     /// Waits until all events are acknowledged; returns them in order.
-    pub async fn finish(mut self, within: Duration) -> Result<Vec<Acknowledged>, String> {
+    pub async fn finish(mut self, within: Duration) -> Result<Vec<AcknowledgedEvent>, String> {
         let ended = tokio::time::timeout(within, async {
             for caller in &mut self.callers {
                 caller
@@ -144,10 +146,10 @@ impl Load {
             Ok::<(), String>(())
         })
         .await;
-        let mut record = self.shared.record();
+        let mut record = self.shared.lock_stats();
         match ended {
             Ok(Ok(())) => Ok(std::mem::take(&mut record.acknowledged).into_values().collect()),
-            Ok(Err(why)) => Err(why),
+            Ok(Err(reason)) => Err(reason),
             Err(_) => Err(format!(
                 "not everything is acknowledged within {within:?}: {} are; last error {:?}",
                 record.acknowledged.len(),
@@ -157,12 +159,12 @@ impl Load {
     }
 }
 
-impl Shared {
-    fn record(&self) -> MutexGuard<'_, Record> {
+impl SharedLoadState {
+    fn lock_stats(&self) -> MutexGuard<'_, LoadStats> {
         self.record.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn event(&self, number: usize) -> v1::NewEvent {
+    fn build_event(&self, number: usize) -> v1::NewEvent {
         let plan = &self.plan;
         let tenant = &plan.tenants[number % plan.tenants.len()];
         let event_type = &plan.event_types[number % plan.event_types.len()];
@@ -178,10 +180,10 @@ impl Shared {
     }
 }
 
-/// Returns the longest time without an acknowledgement, including the time from `began` to the first one.
-pub fn longest_pause(began: Instant, acknowledged: &[Acknowledged]) -> Duration {
-    let mut times: Vec<Instant> = acknowledged.iter().map(|one| one.at).collect();
-    times.push(began);
+/// Returns the longest time without an acknowledgement, including the time from `started_at` to the first one.
+pub fn longest_pause(started_at: Instant, acknowledged: &[AcknowledgedEvent]) -> Duration {
+    let mut times: Vec<Instant> = acknowledged.iter().map(|acked| acked.at).collect();
+    times.push(started_at);
     times.sort_unstable();
     times
         .windows(2)
@@ -190,7 +192,7 @@ pub fn longest_pause(began: Instant, acknowledged: &[Acknowledged]) -> Duration 
         .unwrap_or_default()
 }
 
-async fn publish_all(shared: Arc<Shared>, caller: usize) {
+async fn publish_all(shared: Arc<SharedLoadState>, caller: usize) {
     let mut turn = caller;
     loop {
         let first = shared.next.fetch_add(shared.plan.batch, Ordering::SeqCst);
@@ -199,15 +201,15 @@ async fn publish_all(shared: Arc<Shared>, caller: usize) {
             return;
         }
         let mut open: Vec<(usize, v1::NewEvent)> = (first..last)
-            .map(|number| (number, shared.event(number)))
+            .map(|number| (number, shared.build_event(number)))
             .collect();
-        let mut pauses = PollBackoff::default();
+        let mut backoff = PollBackoff::default();
         while !open.is_empty() {
             let api = &shared.apis[turn % shared.apis.len()];
             turn += 1;
             if !publish_once(&shared, api, &mut open).await {
                 // Pause before trying the next node, so that a cluster without a leader is not flooded.
-                pauses.sleep().await;
+                backoff.sleep().await;
             }
         }
     }
@@ -215,27 +217,31 @@ async fn publish_all(shared: Arc<Shared>, caller: usize) {
 
 /// Publishes the events in `open` through one node, and removes the acknowledged events from the list. Returns whether
 /// the list is now empty.
-async fn publish_once(shared: &Shared, api: &ApiClient, open: &mut Vec<(usize, v1::NewEvent)>) -> bool {
+async fn publish_once(
+    shared: &SharedLoadState,
+    api: &ApiClient,
+    open: &mut Vec<(usize, v1::NewEvent)>,
+) -> bool {
     let request = v1::PublishBatchRequest {
         events: open.iter().map(|(_, event)| event.clone()).collect(),
     };
     let results = match api.publisher().publish_batch(request).await {
         Ok(response) => response.into_inner().results,
         Err(status) => {
-            let mut record = shared.record();
-            record.repeats += 1;
+            let mut record = shared.lock_stats();
+            record.retries += 1;
             record.last_error = Some(format!("node {}: {status}", api.node()));
             return false;
         }
     };
     assert_eq!(results.len(), open.len(), "one result for each event");
     let at = Instant::now();
-    let mut record = shared.record();
-    let mut left = Vec::new();
+    let mut record = shared.lock_stats();
+    let mut remaining = Vec::new();
     for ((number, event), result) in open.drain(..).zip(results) {
         match result.result {
             Some(v1::publish_result::Result::Accepted(receipt)) => {
-                let acknowledged = Acknowledged {
+                let acknowledged = AcknowledgedEvent {
                     event: receipt.event,
                     tenant: event.tenant,
                     payload: event.payload.to_vec(),
@@ -249,13 +255,13 @@ async fn publish_once(shared: &Shared, api: &ApiClient, open: &mut Vec<(usize, v
             }
             Some(v1::publish_result::Result::Error(error)) => {
                 record.last_error = Some(format!("node {}: {}", api.node(), error.message));
-                left.push((number, event));
+                remaining.push((number, event));
             }
             None => panic!("a result that is neither"),
         }
     }
-    let all = left.is_empty();
-    record.repeats += usize::from(!all);
-    *open = left;
+    let all = remaining.is_empty();
+    record.retries += usize::from(!all);
+    *open = remaining;
     all
 }

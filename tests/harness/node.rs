@@ -8,9 +8,9 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use crate::api_client::ApiClient;
+use crate::fake_clock::FakeWallClock;
 use crate::ports::ReservedPort;
 use crate::process::{OnHarnessExit, Process, Signal, log_tail, pushrail_binary};
-use crate::wall::WallClock;
 
 /// A node, which does not run until it is started.
 #[derive(Debug)]
@@ -21,9 +21,9 @@ pub struct Node {
     http: ReservedPort,
     directory: PathBuf,
     settings: Vec<String>,
-    wall: Option<WallClock>,
+    wall_clock: Option<FakeWallClock>,
     stderr: Option<PathBuf>,
-    outlives: OnHarnessExit,
+    lifetime: OnHarnessExit,
     program: PathBuf,
     // The CA certificate that the node's API client trusts. If it is set, the client uses TLS.
     authority: Option<PathBuf>,
@@ -38,11 +38,11 @@ impl Node {
             ReservedPort::reserve(),
             ReservedPort::reserve(),
         ];
-        Self::at(id, ports, directory, settings)
+        Self::with_ports(id, ports, directory, settings)
     }
 
     /// Like [`Node::new`], but uses the given ports for clients, peers and HTTP.
-    pub fn at(
+    pub fn with_ports(
         id: u64,
         [client, peer, http]: [ReservedPort; 3],
         directory: &Path,
@@ -55,9 +55,9 @@ impl Node {
             http,
             directory: directory.to_owned(),
             settings: settings.to_vec(),
-            wall: None,
+            wall_clock: None,
             stderr: None,
-            outlives: OnHarnessExit::Kill,
+            lifetime: OnHarnessExit::Kill,
             program: pushrail_binary(),
             authority: None,
             process: None,
@@ -65,30 +65,30 @@ impl Node {
     }
 
     /// Sets whether the node's process keeps running after the harness exits.
-    pub fn outlives(&mut self, outlives: OnHarnessExit) {
-        self.outlives = outlives;
+    pub fn set_lifetime(&mut self, lifetime: OnHarnessExit) {
+        self.lifetime = lifetime;
     }
 
     /// Makes the node run `program` from its next start on.
-    pub fn run_with(&mut self, program: &Path) {
+    pub fn set_program(&mut self, program: &Path) {
         program.clone_into(&mut self.program);
     }
 
     /// Lets the test set the node's wall clock. This takes effect at the node's next start.
-    pub fn settable_wall(&mut self) {
+    pub fn enable_fake_wall_clock(&mut self) {
         let file = self.directory.join(format!("node-{}.wall", self.id));
-        self.wall = Some(WallClock::new(file));
+        self.wall_clock = Some(FakeWallClock::new(file));
     }
 
     /// Lets the test set both the node's wall clock and its monotonic clock, to simulate a suspended machine. This
     /// takes effect at the node's next start.
-    pub fn suspendable(&mut self) {
+    pub fn enable_fake_suspend(&mut self) {
         let file = self.directory.join(format!("node-{}.wall", self.id));
-        self.wall = Some(WallClock::with_counting(file));
+        self.wall_clock = Some(FakeWallClock::with_monotonic(file));
     }
 
     /// Redirects the node's stderr to this file, device or pipe from the next start on.
-    pub fn stderr(&mut self, path: &Path) {
+    pub fn redirect_stderr(&mut self, path: &Path) {
         self.stderr = Some(path.to_owned());
     }
 
@@ -96,12 +96,14 @@ impl Node {
     ///
     /// # Panics
     /// If the clock is not settable.
-    pub fn wall(&self) -> &WallClock {
-        self.wall.as_ref().expect("a node whose wall clock can be set")
+    pub fn wall_clock(&self) -> &FakeWallClock {
+        self.wall_clock
+            .as_ref()
+            .expect("a node whose wall clock can be set")
     }
 
     /// Gives the node new ports, which it uses from the next start on.
-    pub fn relocate(&mut self) {
+    pub fn assign_new_ports(&mut self) {
         [self.client, self.peer, self.http] = [
             ReservedPort::reserve(),
             ReservedPort::reserve(),
@@ -135,7 +137,7 @@ impl Node {
     }
 
     /// The node's log file.
-    pub fn log(&self) -> PathBuf {
+    pub fn log_path(&self) -> PathBuf {
         self.directory.join(format!("node-{}.log", self.id))
     }
 
@@ -143,17 +145,17 @@ impl Node {
     pub fn api(&self) -> ApiClient {
         match &self.authority {
             Some(authority) => ApiClient::with_tls(self.id, self.client_address(), authority),
-            None => ApiClient::at(self.id, self.client_address()),
+            None => ApiClient::new(self.id, self.client_address()),
         }
     }
 
     /// Makes the node's API clients use TLS and trust this authority from now on.
-    pub fn trust(&mut self, authority: &Path) {
+    pub fn trust_authority(&mut self, authority: &Path) {
         self.authority = Some(authority.to_owned());
     }
 
     /// Adds `key=value` to the node's configuration from the next start on.
-    pub fn set(&mut self, setting: String) {
+    pub fn add_setting(&mut self, setting: String) {
         let key = setting.split('=').next().unwrap_or_default().to_owned();
         self.settings
             .retain(|other| other.split('=').next() != Some(key.as_str()));
@@ -176,12 +178,12 @@ impl Node {
             self.http_address().to_string(),
         ];
         if !self.settings.is_empty() {
-            args.extend([String::from("--config"), self.config().display().to_string()]);
+            args.extend([String::from("--config"), self.config_path().display().to_string()]);
         }
         args
     }
 
-    fn config(&self) -> PathBuf {
+    fn config_path(&self) -> PathBuf {
         self.directory.join(format!("node-{}.toml", self.id))
     }
 
@@ -197,19 +199,23 @@ impl Node {
             .filter_map(|setting| setting.split_once('='))
             .map(|(key, value)| format!("{key} = \"{value}\"\n"))
             .collect();
-        fs::write(self.config(), lines.concat()).expect("write a node's configuration");
-        let environment = self.wall.as_ref().map(WallClock::environment).unwrap_or_default();
+        fs::write(self.config_path(), lines.concat()).expect("write a node's configuration");
+        let environment = self
+            .wall_clock
+            .as_ref()
+            .map(FakeWallClock::environment)
+            .unwrap_or_default();
         let (program, args) = match &self.stderr {
             None => (self.program.clone(), self.args()),
-            Some(path) => to_stderr(path, &self.program, self.args()),
+            Some(path) => wrap_with_stderr_redirect(path, &self.program, self.args()),
         };
-        let process = Process::spawn_with_env(&environment, &program, &args, self.outlives, &self.log())
+        let process = Process::spawn_with_env(&environment, &program, &args, self.lifetime, &self.log_path())
             .expect("start a node");
         self.process.insert(process).pid()
     }
 
     /// Whether the node has a process. This includes a process that has exited but has not been reaped.
-    pub fn runs(&self) -> bool {
+    pub fn is_running(&self) -> bool {
         self.process.is_some()
     }
 
@@ -222,7 +228,7 @@ impl Node {
     }
 
     /// Detaches the node's process so that it keeps running, and returns the process id.
-    pub fn let_be(&mut self) -> Option<u32> {
+    pub fn detach(&mut self) -> Option<u32> {
         let process = self.process.take()?;
         let pid = process.pid();
         process.detach();
@@ -245,16 +251,16 @@ impl Node {
                 self.process = None;
                 status
             }
-            Err(saw) => panic!(
-                "node {} did not end on SIGTERM within {within:?}: {saw}\n{}",
+            Err(last_seen) => panic!(
+                "node {} did not end on SIGTERM within {within:?}: {last_seen}\n{}",
                 self.id,
-                self.tail()
+                self.log_tail()
             ),
         }
     }
 
     /// Returns an error if the node has exited unexpectedly.
-    pub fn check(&mut self) -> Result<(), String> {
+    pub fn check_not_crashed(&mut self) -> Result<(), String> {
         let Some(process) = &mut self.process else {
             return Ok(());
         };
@@ -265,24 +271,24 @@ impl Node {
                 self.id,
                 status.code(),
                 status.signal(),
-                self.tail()
+                self.log_tail()
             )),
         }
     }
 
     /// Returns the last lines of the node's log.
-    pub fn tail(&self) -> String {
+    pub fn log_tail(&self) -> String {
         format!(
             "--- the end of node {}'s log:\n{}",
             self.id,
-            log_tail(&self.log(), 40)
+            log_tail(&self.log_path(), 40)
         )
     }
 }
 
 /// Wraps a command in a shell that appends the command's stderr to `path`. The shell uses `exec`, so the program keeps
 /// the shell's process id.
-fn to_stderr(path: &Path, program: &Path, args: Vec<String>) -> (PathBuf, Vec<String>) {
+fn wrap_with_stderr_redirect(path: &Path, program: &Path, args: Vec<String>) -> (PathBuf, Vec<String>) {
     let script = format!("exec \"$0\" \"$@\" 2>>'{}'", path.display());
     let mut all = vec!["-c".to_owned(), script, program.display().to_string()];
     all.extend(args);

@@ -15,14 +15,14 @@ use crate::process::{OnHarnessExit, Process};
 pub const CREDENTIAL: &str = r#"{"user":"pushrail","password":"correct horse"}"#;
 
 /// A server with an empty database `shop`, a user and a self-signed certificate.
-pub struct Postgres {
+pub struct PostgresServer {
     port: ReservedPort,
     process: Option<Process>,
     // Order: this field is last, so that the server exits before its files are removed.
     directory: TempDir,
 }
 
-impl Postgres {
+impl PostgresServer {
     /// Starts a server.
     ///
     /// # Panics
@@ -30,38 +30,44 @@ impl Postgres {
     pub async fn start() -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let at = directory.path();
-        run(Command::new("openssl")
-            .args([
-                "req",
-                "-x509",
-                "-newkey",
-                "rsa:2048",
-                "-nodes",
-                "-subj",
-                "/CN=localhost",
-                "-days",
-                "2",
-            ])
-            .arg("-keyout")
-            .arg(at.join("key"))
-            .arg("-out")
-            .arg(at.join("certificate")));
+        run_checked(
+            Command::new("openssl")
+                .args([
+                    "req",
+                    "-x509",
+                    "-newkey",
+                    "rsa:2048",
+                    "-nodes",
+                    "-subj",
+                    "/CN=localhost",
+                    "-days",
+                    "2",
+                ])
+                .arg("-keyout")
+                .arg(at.join("key"))
+                .arg("-out")
+                .arg(at.join("certificate")),
+        );
         if is_root() {
-            run(Command::new("chown").args(["-R", "postgres"]).arg(at));
+            run_checked(Command::new("chown").args(["-R", "postgres"]).arg(at));
         }
         let data = at.join("data");
         let options = ["-U", "postgres", "-A", "trust", "-E", "UTF8", "--no-sync", "-D"];
-        run(as_its_user(&programs().join("initdb")).args(options).arg(&data));
-        let who = "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n";
-        fs::write(data.join("pg_hba.conf"), who).expect("write who is let in");
+        run_checked(
+            command_as_postgres_user(&bin_dir().join("initdb"))
+                .args(options)
+                .arg(&data),
+        );
+        let hba_rules = "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n";
+        fs::write(data.join("pg_hba.conf"), hba_rules).expect("write who is let in");
         let mut server = Self {
             port: ReservedPort::reserve(),
             process: None,
             directory,
         };
-        server.up().await;
-        server.ask_in("postgres", "CREATE DATABASE shop");
-        server.ask("CREATE USER pushrail PASSWORD 'correct horse'");
+        server.restart().await;
+        server.query_database("postgres", "CREATE DATABASE shop");
+        server.query("CREATE USER pushrail PASSWORD 'correct horse'");
         server
     }
 
@@ -76,7 +82,7 @@ impl Postgres {
     }
 
     /// Starts the server again.
-    pub async fn up(&mut self) {
+    pub async fn restart(&mut self) {
         let at = self.directory.path();
         let set = |name: &str, value: &dyn std::fmt::Display| ["-c".to_owned(), format!("{name}={value}")];
         let settings = [
@@ -88,7 +94,7 @@ impl Postgres {
             set("ssl_cert_file", &at.join("certificate").display()),
             set("ssl_key_file", &at.join("key").display()),
         ];
-        let server = as_its_user(&programs().join("postgres"));
+        let server = command_as_postgres_user(&bin_dir().join("postgres"));
         let mut args: Vec<String> = server
             .get_args()
             .map(|arg| arg.to_string_lossy().into_owned())
@@ -99,13 +105,13 @@ impl Postgres {
         let process = Process::spawn(Path::new(server.get_program()), &args, OnHarnessExit::Kill, &log);
         self.process = Some(process.expect("start postgres; `tests/run` installs it"));
         eventually("PostgreSQL answers", Duration::from_secs(30), || async {
-            self.try_ask("postgres", "SELECT 1").map(drop)
+            self.try_query("postgres", "SELECT 1").map(drop)
         })
         .await;
     }
 
     /// Kills the server.
-    pub fn down(&mut self) {
+    pub fn kill(&mut self) {
         self.process = None;
     }
 
@@ -113,16 +119,16 @@ impl Postgres {
     ///
     /// # Panics
     /// If the server rejects the statement.
-    pub fn ask(&self, statement: &str) -> String {
-        self.ask_in("shop", statement)
+    pub fn query(&self, statement: &str) -> String {
+        self.query_database("shop", statement)
     }
 
-    fn ask_in(&self, database: &str, statement: &str) -> String {
-        self.try_ask(database, statement)
+    fn query_database(&self, database: &str, statement: &str) -> String {
+        self.try_query(database, statement)
             .expect("an answer of PostgreSQL")
     }
 
-    fn try_ask(&self, database: &str, statement: &str) -> Result<String, String> {
+    fn try_query(&self, database: &str, statement: &str) -> Result<String, String> {
         let done = Command::new("psql")
             .args([
                 "-h",
@@ -139,22 +145,22 @@ impl Postgres {
             .args(["-p", &self.port.address().port().to_string()])
             .output()
             .map_err(|error| error.to_string())?;
-        let said = if done.status.success() {
+        let printed = if done.status.success() {
             &done.stdout
         } else {
             &done.stderr
         };
-        let said = String::from_utf8_lossy(said).trim().to_owned();
+        let printed = String::from_utf8_lossy(printed).trim().to_owned();
         if done.status.success() {
-            Ok(said)
+            Ok(printed)
         } else {
-            Err(said)
+            Err(printed)
         }
     }
 }
 
 /// The directory in which Debian installs the newest version's programs.
-fn programs() -> PathBuf {
+fn bin_dir() -> PathBuf {
     let versions = fs::read_dir("/usr/lib/postgresql")
         .into_iter()
         .flatten()
@@ -165,7 +171,7 @@ fn programs() -> PathBuf {
 
 /// Builds a command that runs a program as the user `postgres` if the tests run as root, because PostgreSQL refuses to
 /// run as root. The command sets the parent-death signal again, because changing the user clears that signal.
-fn as_its_user(program: &Path) -> Command {
+fn command_as_postgres_user(program: &Path) -> Command {
     if !is_root() {
         return Command::new(program);
     }
@@ -189,7 +195,7 @@ fn is_root() -> bool {
     done.is_ok_and(|done| done.stdout.trim_ascii() == b"0")
 }
 
-fn run(command: &mut Command) {
+fn run_checked(command: &mut Command) {
     let done = command.output().expect("run a program of PostgreSQL or openssl");
     assert!(done.status.success(), "{done:?}");
 }

@@ -10,40 +10,46 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use crate::api_client::event;
-use crate::audit::Endpoint;
-use crate::load::Acknowledged;
+use crate::audit::WebhookEndpoint;
+use crate::load::AcknowledgedEvent;
 
 /// Pause between two events of one client.
-const PACE: Duration = Duration::from_millis(20);
+const PUBLISH_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The acknowledgements and failures of all publishers.
 #[derive(Debug, Default)]
-pub struct Published {
+pub struct PublishResults {
     /// The acknowledged events.
-    pub acknowledged: Vec<Acknowledged>,
+    pub acknowledged: Vec<AcknowledgedEvent>,
     /// The failures.
     pub failed: Vec<String>,
 }
 
 /// Running publishers.
-pub struct Publishers {
-    published: Arc<Mutex<Published>>,
+pub struct PublisherPool {
+    published: Arc<Mutex<PublishResults>>,
     stop: CancellationToken,
     tasks: Vec<JoinHandle<()>>,
 }
 
-impl Publishers {
+impl PublisherPool {
     /// Starts `count` publishers. Each begins at a different position in `nodes`, and publishes to the `endpoints` in
     /// turn. `name` distinguishes their events from those of earlier publishers. `trust` applies to `https://`
     /// addresses.
-    pub fn start(name: &str, count: usize, nodes: &[String], trust: &Trust, endpoints: &[Endpoint]) -> Self {
-        let published = Arc::new(Mutex::new(Published::default()));
+    pub fn start(
+        name: &str,
+        count: usize,
+        nodes: &[String],
+        trust: &Trust,
+        endpoints: &[WebhookEndpoint],
+    ) -> Self {
+        let published = Arc::new(Mutex::new(PublishResults::default()));
         let stop = CancellationToken::new();
         let start = |number: usize| {
             let mut nodes = nodes.to_vec();
             let first = number % nodes.len();
             nodes.rotate_left(first);
-            let product = Product {
+            let worker = PublisherWorker {
                 name: format!("{name}-{number}"),
                 number,
                 // Of the publishers that start at the same node, every other one uses idempotency keys.
@@ -53,7 +59,7 @@ impl Publishers {
                 endpoints: endpoints.to_vec(),
                 published: Arc::clone(&published),
             };
-            tokio::spawn(product.run(stop.clone()))
+            tokio::spawn(worker.run(stop.clone()))
         };
         let tasks = (0..count).map(start).collect();
         Self {
@@ -64,12 +70,12 @@ impl Publishers {
     }
 
     /// The number of acknowledged events.
-    pub fn acknowledged(&self) -> usize {
+    pub fn acknowledged_count(&self) -> usize {
         lock(&self.published).acknowledged.len()
     }
 
     /// Stops publishing, waits for calls in progress, and returns the results.
-    pub async fn stop(self) -> Published {
+    pub async fn stop(self) -> PublishResults {
         self.stop.cancel();
         for task in self.tasks {
             task.await.expect("a product that publishes");
@@ -78,22 +84,22 @@ impl Publishers {
     }
 }
 
-struct Product {
+struct PublisherWorker {
     name: String,
     number: usize,
     keyed: bool,
     client: Client,
-    endpoints: Vec<Endpoint>,
-    published: Arc<Mutex<Published>>,
+    endpoints: Vec<WebhookEndpoint>,
+    published: Arc<Mutex<PublishResults>>,
 }
 
-impl Product {
+impl PublisherWorker {
     async fn run(self, stop: CancellationToken) {
-        let mut pace = tokio::time::interval(PACE);
-        pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut tick = tokio::time::interval(PUBLISH_INTERVAL);
+        tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         for turn in 0.. {
             tokio::select! {
-                _ = pace.tick() => {}
+                _ = tick.tick() => {}
                 () = stop.cancelled() => return,
             }
             self.publish(turn).await;
@@ -112,15 +118,15 @@ impl Product {
             event.idempotency_key = name.clone();
         }
         let payload = event.payload.to_vec();
-        let began = Instant::now();
-        let answer = self
+        let started_at = Instant::now();
+        let response = self
             .client
             .publish(v1::PublishRequest { event: Some(event) })
             .await;
         let at = Instant::now();
         let mut published = lock(&self.published);
-        match answer.map(|answer| answer.receipt.unwrap_or_default()) {
-            Ok(receipt) => published.acknowledged.push(Acknowledged {
+        match response.map(|response| response.receipt.unwrap_or_default()) {
+            Ok(receipt) => published.acknowledged.push(AcknowledgedEvent {
                 event: receipt.event,
                 tenant: endpoint.tenant.clone(),
                 payload,
@@ -132,11 +138,11 @@ impl Product {
             }),
             Err(error) => published
                 .failed
-                .push(format!("event {name}, after {:?}: {error}", at - began)),
+                .push(format!("event {name}, after {:?}: {error}", at - started_at)),
         }
     }
 }
 
-fn lock(published: &Mutex<Published>) -> MutexGuard<'_, Published> {
+fn lock(published: &Mutex<PublishResults>) -> MutexGuard<'_, PublishResults> {
     published.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,4 +1,4 @@
-//! A scripted webhook receiver. It responds on each path according to that path's [`Behaviour`], and records every
+//! A scripted webhook receiver. It responds on each path according to that path's [`ResponseScript`], and records every
 //! request. It verifies signatures with the Standard Webhooks reference library. The receiver can stop and restart on
 //! the same port.
 
@@ -20,13 +20,13 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::answering::respond;
-use crate::behaviour::{Answer, Behaviour, Seen};
 use crate::ports::ReservedPort;
+use crate::response_script::{RequestCounts, ResponseScript, ScriptedResponse};
+use crate::responses::respond;
 
 /// The result of checking a request's signature with the Standard Webhooks reference library.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Signature {
+pub enum SignatureCheck {
     /// The signature is valid.
     Valid,
     /// The signature is invalid, with the reason.
@@ -37,7 +37,7 @@ pub enum Signature {
 
 /// A received request.
 #[derive(Clone, Debug)]
-pub struct Request {
+pub struct ReceivedRequest {
     /// The method.
     pub method: Method,
     /// The path.
@@ -53,66 +53,66 @@ pub struct Request {
     /// The wall-clock time at which the request was completely received.
     pub wall: SystemTime,
     /// The result of checking the request's signature.
-    pub signature: Signature,
-    /// The id of the process that sent the request. It is set only after a call to `name_senders`.
+    pub signature: SignatureCheck,
+    /// The id of the process that sent the request. It is set only after a call to `record_senders`.
     pub sender: Option<u32>,
     /// The status of the response. It is `None` while the request is held, or if the sender disconnected.
-    pub answered: Option<u16>,
+    pub response_status: Option<u16>,
 }
 
 #[derive(Default)]
-struct Path {
-    behaviour: Behaviour,
+struct PathState {
+    script: ResponseScript,
     secret: Option<String>,
     seen: usize,
-    seen_of: HashMap<String, usize>,
-    at_once: usize,
-    most_at_once: usize,
+    seen_by_event: HashMap<String, usize>,
+    concurrent: usize,
+    peak_concurrency: usize,
 }
 
-struct Shared {
-    paths: Mutex<HashMap<String, Path>>,
-    log: Mutex<Vec<Request>>,
+struct ReceiverState {
+    paths: Mutex<HashMap<String, PathState>>,
+    log: Mutex<Vec<ReceivedRequest>>,
     released: watch::Sender<bool>,
-    names_senders: AtomicBool,
+    records_senders: AtomicBool,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-struct Running {
+struct RunningServer {
     stop: CancellationToken,
     server: JoinHandle<()>,
 }
 
 /// A receiver with its own port.
-pub struct Receiver {
+pub struct WebhookReceiver {
     port: ReservedPort,
-    shared: Arc<Shared>,
-    running: Mutex<Option<Running>>,
+    shared: Arc<ReceiverState>,
+    running: Mutex<Option<RunningServer>>,
 }
 
-impl Receiver {
+impl WebhookReceiver {
     /// Starts a receiver. Paths without a script respond with 200.
     pub async fn start() -> Self {
-        Self::on(ReservedPort::reserve()).await
+        Self::start_on(ReservedPort::reserve()).await
     }
 
     /// Starts a receiver on this port.
-    pub async fn on(port: ReservedPort) -> Self {
-        let shared = Shared {
+    pub async fn start_on(port: ReservedPort) -> Self {
+        let shared = ReceiverState {
             paths: Mutex::default(),
             log: Mutex::default(),
             released: watch::Sender::new(false),
-            names_senders: AtomicBool::new(false),
+            records_senders: AtomicBool::new(false),
         };
         let receiver = Self {
             port,
             shared: Arc::new(shared),
             running: Mutex::default(),
         };
-        receiver.up().await;
+        receiver.start_listening().await;
         receiver
     }
 
@@ -127,15 +127,15 @@ impl Receiver {
     }
 
     /// Sets the script of a path.
-    pub fn script(&self, path: &str, behaviour: Behaviour) {
+    pub fn set_script(&self, path: &str, script: ResponseScript) {
         lock(&self.shared.paths)
             .entry(path.to_owned())
             .or_default()
-            .behaviour = behaviour;
+            .script = script;
     }
 
     /// Verifies the signature of every later request to `path` with this secret (`whsec_…`).
-    pub fn check(&self, path: &str, secret: &str) {
+    pub fn verify_signatures(&self, path: &str, secret: &str) {
         lock(&self.shared.paths)
             .entry(path.to_owned())
             .or_default()
@@ -144,17 +144,17 @@ impl Receiver {
 
     /// From now on, records which process sent each request. Do not use this in measurements, because it reads `/proc`
     /// for each new connection.
-    pub fn name_senders(&self) {
-        self.shared.names_senders.store(true, Ordering::Relaxed);
+    pub fn record_senders(&self) {
+        self.shared.records_senders.store(true, Ordering::Relaxed);
     }
 
     /// Releases all held requests, and responds to later ones immediately.
-    pub fn release(&self) {
+    pub fn release_held(&self) {
         self.shared.released.send_replace(true);
     }
 
     /// Breaks open connections and refuses new ones.
-    pub async fn down(&self) {
+    pub async fn stop_listening(&self) {
         let running = lock(&self.running).take();
         if let Some(running) = running {
             running.stop.cancel();
@@ -166,7 +166,7 @@ impl Receiver {
     }
 
     /// Listens again.
-    pub async fn up(&self) {
+    pub async fn start_listening(&self) {
         if lock(&self.running).is_some() {
             return;
         }
@@ -175,7 +175,7 @@ impl Receiver {
             .expect("the reserved port is free");
         let stop = CancellationToken::new();
         let app = Router::new()
-            .fallback(receive)
+            .fallback(handle_request)
             .layer(DefaultBodyLimit::disable())
             .with_state((Arc::clone(&self.shared), stop.clone()));
         let stopped = stop.clone();
@@ -188,24 +188,24 @@ impl Receiver {
             .await
             .expect("the receiver serves");
         });
-        *lock(&self.running) = Some(Running { stop, server });
+        *lock(&self.running) = Some(RunningServer { stop, server });
     }
 
     /// Discards the recorded requests, so that a long measurement fits in memory.
-    pub fn forget(&self) {
+    pub fn clear_requests(&self) {
         lock(&self.shared.log).clear();
         for path in lock(&self.shared.paths).values_mut() {
-            path.seen_of.clear();
+            path.seen_by_event.clear();
         }
     }
 
     /// Returns all requests in order.
-    pub fn requests(&self) -> Vec<Request> {
+    pub fn requests(&self) -> Vec<ReceivedRequest> {
         lock(&self.shared.log).clone()
     }
 
     /// Returns all requests to a path.
-    pub fn requests_to(&self, path: &str) -> Vec<Request> {
+    pub fn requests_to(&self, path: &str) -> Vec<ReceivedRequest> {
         let log = lock(&self.shared.log);
         log.iter()
             .filter(|request| request.path == path)
@@ -214,7 +214,7 @@ impl Receiver {
     }
 
     /// Returns the number of requests to a path.
-    pub fn count(&self, path: &str) -> usize {
+    pub fn request_count(&self, path: &str) -> usize {
         lock(&self.shared.log)
             .iter()
             .filter(|request| request.path == path)
@@ -222,29 +222,29 @@ impl Receiver {
     }
 
     /// Returns how often each event was accepted with a 2xx status on a path.
-    pub fn taken(&self, path: &str) -> BTreeMap<String, usize> {
-        let mut taken = BTreeMap::new();
+    pub fn accepted_counts(&self, path: &str) -> BTreeMap<String, usize> {
+        let mut accepted = BTreeMap::new();
         for request in lock(&self.shared.log).iter() {
             if request.path == path
                 && request
-                    .answered
+                    .response_status
                     .is_some_and(|status| (200..300).contains(&status))
             {
-                *taken.entry(request.webhook_id.clone()).or_default() += 1;
+                *accepted.entry(request.webhook_id.clone()).or_default() += 1;
             }
         }
-        taken
+        accepted
     }
 
     /// Returns the largest number of concurrent requests to a path.
-    pub fn most_at_once(&self, path: &str) -> usize {
+    pub fn peak_concurrency(&self, path: &str) -> usize {
         lock(&self.shared.paths)
             .get(path)
-            .map_or(0, |path| path.most_at_once)
+            .map_or(0, |path| path.peak_concurrency)
     }
 }
 
-impl Drop for Receiver {
+impl Drop for WebhookReceiver {
     fn drop(&mut self) {
         if let Some(running) = lock(&self.running).take() {
             running.stop.cancel();
@@ -255,21 +255,21 @@ impl Drop for Receiver {
 
 /// A guard that decrements a path's count of open requests when it is dropped. The count therefore stays correct if the
 /// sender disconnects and the handler is cancelled.
-struct Open<'a> {
-    shared: &'a Shared,
+struct OpenRequestGuard<'a> {
+    shared: &'a ReceiverState,
     path: &'a str,
 }
 
-impl Drop for Open<'_> {
+impl Drop for OpenRequestGuard<'_> {
     fn drop(&mut self) {
         if let Some(path) = lock(&self.shared.paths).get_mut(self.path) {
-            path.at_once -= 1;
+            path.concurrent -= 1;
         }
     }
 }
 
-async fn receive(
-    State((shared, stop)): State<(Arc<Shared>, CancellationToken)>,
+async fn handle_request(
+    State((shared, stop)): State<(Arc<ReceiverState>, CancellationToken)>,
     ConnectInfo(sender): ConnectInfo<CallerInfo>,
     method: Method,
     uri: Uri,
@@ -277,30 +277,30 @@ async fn receive(
     body: Bytes,
 ) -> Response {
     let path = uri.path().to_owned();
-    let sender = match shared.names_senders.load(Ordering::Relaxed) {
+    let sender = match shared.records_senders.load(Ordering::Relaxed) {
         true => sender.process_id().await,
         false => None,
     };
-    let (place, answer) = shared.keep(method, &path, headers, body, sender);
-    let _open = Open {
+    let (index, response) = shared.record_request(method, &path, headers, body, sender);
+    let _open = OpenRequestGuard {
         shared: &shared,
         path: &path,
     };
-    let response = respond(answer, shared.released.subscribe(), stop).await;
-    lock(&shared.log)[place].answered = Some(response.status().as_u16());
+    let response = respond(response, shared.released.subscribe(), stop).await;
+    lock(&shared.log)[index].response_status = Some(response.status().as_u16());
     response
 }
 
-impl Shared {
+impl ReceiverState {
     /// Records a request and returns the script's response.
-    fn keep(
+    fn record_request(
         &self,
         method: Method,
         name: &str,
         headers: HeaderMap,
         body: Bytes,
         sender: Option<u32>,
-    ) -> (usize, Answer) {
+    ) -> (usize, ScriptedResponse) {
         let webhook_id = headers
             .get("webhook-id")
             .and_then(|id| id.to_str().ok())
@@ -311,24 +311,24 @@ impl Shared {
         let signature = match &path.secret {
             Some(secret) => {
                 match Webhook::new(secret).and_then(|reference| reference.verify(&body, &headers)) {
-                    Ok(()) => Signature::Valid,
-                    Err(error) => Signature::Invalid(error.to_string()),
+                    Ok(()) => SignatureCheck::Valid,
+                    Err(error) => SignatureCheck::Invalid(error.to_string()),
                 }
             }
-            None => Signature::Unchecked,
+            None => SignatureCheck::Unchecked,
         };
-        let of_event = path.seen_of.entry(webhook_id.clone()).or_default();
-        let seen = Seen {
-            of_path: path.seen,
-            of_event: *of_event,
+        let event_count = path.seen_by_event.entry(webhook_id.clone()).or_default();
+        let seen = RequestCounts {
+            for_path: path.seen,
+            for_event: *event_count,
         };
-        *of_event += 1;
+        *event_count += 1;
         path.seen += 1;
-        path.at_once += 1;
-        path.most_at_once = path.most_at_once.max(path.at_once);
-        let answer = path.behaviour.answer(&seen);
+        path.concurrent += 1;
+        path.peak_concurrency = path.peak_concurrency.max(path.concurrent);
+        let response = path.script.choose_response(&seen);
         let mut log = lock(&self.log);
-        log.push(Request {
+        log.push(ReceivedRequest {
             method,
             path: name.to_owned(),
             webhook_id,
@@ -338,9 +338,9 @@ impl Shared {
             wall: SystemTime::now(),
             signature,
             sender,
-            answered: None,
+            response_status: None,
         });
-        (log.len() - 1, answer)
+        (log.len() - 1, response)
     }
 }
 

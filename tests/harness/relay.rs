@@ -7,29 +7,29 @@ use crate::cluster::Cluster;
 use crate::eventually::eventually;
 use crate::http;
 use crate::ports::ReservedPort;
-use crate::postgres::Postgres;
+use crate::postgres::PostgresServer;
 use crate::process::{OnHarnessExit, Process, pushrail_binary};
 
 /// A running relay, which is killed when it is dropped.
-pub struct Relay {
+pub struct RelayProcess {
     /// The relay's process.
     pub process: Process,
     port: ReservedPort,
 }
 
 /// Creates the table `pushrail_outbox` from the printed schema, and grants the privileges that the manual lists.
-pub fn create_outbox(server: &Postgres) {
+pub fn create_outbox(server: &PostgresServer) {
     let printed = Command::new(pushrail_binary())
         .args(["relay", "postgres", "--print-schema"])
         .output()
         .unwrap();
-    server.ask(&String::from_utf8(printed.stdout).unwrap());
-    server.ask("GRANT SELECT, DELETE, UPDATE (error) ON pushrail_outbox TO pushrail");
+    server.query(&String::from_utf8(printed.stdout).unwrap());
+    server.query("GRANT SELECT, DELETE, UPDATE (error) ON pushrail_outbox TO pushrail");
 }
 
-impl Relay {
+impl RelayProcess {
     /// Starts a relay that verifies the database's certificate and knows all nodes. `api_key` may be empty.
-    pub fn start(server: &Postgres, cluster: &mut Cluster, api_key: &str) -> Self {
+    pub fn start(server: &PostgresServer, cluster: &mut Cluster, api_key: &str) -> Self {
         let (directory, port) = (cluster.directory(), ReservedPort::reserve());
         let name = format!("relay-{}", port.address().port());
         let certificate = directory.join(format!("{name}.pem"));
@@ -57,7 +57,7 @@ impl Relay {
     }
 
     /// Waits until `/healthz` responds with this status and body.
-    pub async fn reports(&self, status: u16, body: &str) {
+    pub async fn wait_for_health(&self, status: u16, body: &str) {
         eventually(body, Duration::from_secs(60), || async {
             let response = http::get(self.port.address(), "/healthz").await?;
             match response.0 == status && response.1.trim() == body {
@@ -69,7 +69,7 @@ impl Relay {
     }
 
     /// Waits until the metric `pushrail_relay_<name>` has a value that `is_expected` accepts.
-    pub async fn measures(&self, name: &str, is_expected: impl Fn(f64) -> bool) {
+    pub async fn wait_for_metric(&self, name: &str, is_expected: impl Fn(f64) -> bool) {
         let prefix = format!("pushrail_relay_{name} ");
         eventually(name, Duration::from_secs(60), || async {
             let (_, text) = http::get(self.port.address(), "/metrics").await?;

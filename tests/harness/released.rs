@@ -34,7 +34,7 @@ pub fn data_format(release: &str) -> u32 {
 ///
 /// # Panics
 /// If there is no such release.
-pub fn unpack(release: &str, into: &Path) {
+pub fn unpack_data(release: &str, into: &Path) {
     let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("released/{release}.tar.gz"));
     let unpacked = Command::new("tar")
         .args([
@@ -55,7 +55,7 @@ pub fn unpack(release: &str, into: &Path) {
 ///
 /// # Panics
 /// If the variable or the file is missing.
-pub fn program(release: &str, into: &Path) -> PathBuf {
+pub fn unpack_binary(release: &str, into: &Path) -> PathBuf {
     let directory =
         std::env::var_os("TESTS_RELEASED").expect("TESTS_RELEASED must name the released binaries");
     let packed = Path::new(&directory).join(format!("{release}/pushrail.{}.zst", std::env::consts::ARCH));

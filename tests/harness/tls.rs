@@ -23,25 +23,25 @@ const HTTP_2: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
 /// The certificates of a cluster on loopback.
 #[derive(Clone, Debug)]
-pub struct Certificates {
+pub struct TestCertificates {
     directory: PathBuf,
 }
 
 /// Which ports of a node have certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Secured {
+pub enum TlsPorts {
     /// All ports.
     All,
     /// Only the peer port.
     Peers,
 }
 
-impl Certificates {
+impl TestCertificates {
     /// Generates an authority, and a certificate for each of these nodes.
     ///
     /// # Panics
     /// If that fails.
-    pub fn make(directory: &Path, nodes: &[u64]) -> Self {
+    pub fn generate(directory: &Path, nodes: &[u64]) -> Self {
         let mut command = Command::new(pushrail_binary());
         command.args(["certs", "--out"]).arg(directory);
         for node in nodes {
@@ -59,43 +59,43 @@ impl Certificates {
     }
 
     /// The authority's certificate.
-    pub fn authority(&self) -> PathBuf {
+    pub fn authority_path(&self) -> PathBuf {
         self.directory.join("ca.crt")
     }
 
     /// A node's certificate.
-    pub fn certificate(&self, node: u64) -> PathBuf {
+    pub fn certificate_path(&self, node: u64) -> PathBuf {
         self.directory.join(format!("node-{node}.crt"))
     }
 
     /// A node's private key.
-    pub fn key(&self, node: u64) -> PathBuf {
+    pub fn key_path(&self, node: u64) -> PathBuf {
         self.directory.join(format!("node-{node}.key"))
     }
 
     /// Returns the TLS settings for a client that trusts this certificate authority.
-    pub fn trust(&self) -> Trust {
-        trust(&self.authority())
+    pub fn client_trust(&self) -> Trust {
+        trust_from_file(&self.authority_path())
     }
 
     /// Returns the `key=value` settings that give a node its certificates.
-    pub fn settings(&self, node: u64, secured: Secured) -> Vec<String> {
-        let of = |key: &str, path: PathBuf| format!("tls.{key}={}", path.display());
+    pub fn settings(&self, node: u64, secured: TlsPorts) -> Vec<String> {
+        let setting = |key: &str, path: PathBuf| format!("tls.{key}={}", path.display());
         let mut settings = vec![
-            of("peer_certificate_file", self.certificate(node)),
-            of("peer_key_file", self.key(node)),
-            of("peer_ca_file", self.authority()),
+            setting("peer_certificate_file", self.certificate_path(node)),
+            setting("peer_key_file", self.key_path(node)),
+            setting("peer_ca_file", self.authority_path()),
         ];
-        if secured == Secured::All {
-            settings.push(of("certificate_file", self.certificate(node)));
-            settings.push(of("key_file", self.key(node)));
+        if secured == TlsPorts::All {
+            settings.push(setting("certificate_file", self.certificate_path(node)));
+            settings.push(setting("key_file", self.key_path(node)));
         }
         settings
     }
 
     /// Sends a GET over HTTPS; returns status and body.
-    pub async fn get(&self, address: SocketAddr, path: &str) -> Result<(u16, String), String> {
-        let authority = fs::read(self.authority()).expect("the authority's file");
+    pub async fn https_get(&self, address: SocketAddr, path: &str) -> Result<(u16, String), String> {
+        let authority = fs::read(self.authority_path()).expect("the authority's file");
         let authority = reqwest::Certificate::from_pem(&authority).expect("a certificate");
         let client = http::client()
             .tls_certs_only([authority])
@@ -106,14 +106,14 @@ impl Certificates {
 
     /// Opens an HTTP/2 connection to a peer port, and returns whether the port responds. If `identity` is given, the
     /// client presents the certificate that this authority issued for this node.
-    pub async fn is_answered(&self, peer: SocketAddr, identity: Option<(&Self, u64)>) -> bool {
+    pub async fn peer_port_responds(&self, peer: SocketAddr, identity: Option<(&Self, u64)>) -> bool {
         // With TLS 1.3, the server's rejection of a client certificate may arrive only after the handshake, so a
         // successful connection proves nothing yet.
         let Ok(mut stream) = self.connect(peer, identity).await else {
             return false;
         };
-        let mut answer = [0; 9];
-        stream.write_all(HTTP_2).await.is_ok() && stream.read_exact(&mut answer).await.is_ok()
+        let mut response = [0; 9];
+        stream.write_all(HTTP_2).await.is_ok() && stream.read_exact(&mut response).await.is_ok()
     }
 
     async fn connect(
@@ -122,7 +122,7 @@ impl Certificates {
         identity: Option<(&Self, u64)>,
     ) -> Result<TlsStream<TcpStream>, String> {
         let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(certificates(&self.authority()));
+        roots.add_parsable_certificates(load_certificates(&self.authority_path()));
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
@@ -131,8 +131,8 @@ impl Certificates {
         let config = match identity {
             None => config.with_no_client_auth(),
             Some((certs, node)) => {
-                let key = PrivateKeyDer::from_pem_file(certs.key(node)).expect("a key");
-                let chain = certificates(&certs.certificate(node));
+                let key = PrivateKeyDer::from_pem_file(certs.key_path(node)).expect("a key");
+                let chain = load_certificates(&certs.certificate_path(node));
                 config.with_client_auth_cert(chain, key).expect("a certificate")
             }
         };
@@ -146,11 +146,11 @@ impl Certificates {
 }
 
 /// Returns TLS settings that trust the certificate authorities in this file.
-pub fn trust(path: &Path) -> Trust {
+pub fn trust_from_file(path: &Path) -> Trust {
     Trust::only(&fs::read(path).expect("a file of certificates")).expect("certificates")
 }
 
-fn certificates(path: &Path) -> Vec<CertificateDer<'static>> {
+fn load_certificates(path: &Path) -> Vec<CertificateDer<'static>> {
     let read = CertificateDer::pem_file_iter(path).expect("a file of certificates");
     read.collect::<Result<_, _>>().expect("certificates")
 }

@@ -2,20 +2,20 @@
 
 use std::net::SocketAddr;
 
-use harness::behaviour::Behaviour;
-use harness::cluster::{Cluster, Shape};
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::eventually::eventually;
 use harness::http;
+use harness::response_script::ResponseScript;
 use pushrail_api::access;
 use pushrail_api::http::{Binding, bindings};
 use pushrail_api::v1::Access;
 use serde_json::{Value, json};
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
-pub(crate) const BOOTSTRAP: &str = "the-first-administrators-key";
+pub(crate) const BOOTSTRAP_KEY: &str = "the-first-administrators-key";
 
-pub(crate) async fn call(
+pub(crate) async fn call_api(
     address: SocketAddr,
     key: &str,
     method: &str,
@@ -30,56 +30,56 @@ pub(crate) async fn call(
     (status, serde_json::from_str(&text).unwrap_or(Value::String(text)))
 }
 
-pub(crate) async fn guarded() -> (World, tempfile::NamedTempFile) {
+pub(crate) async fn start_with_auth() -> (TestEnv, tempfile::NamedTempFile) {
     let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(file.path(), format!("{BOOTSTRAP}\n")).unwrap();
-    let mut world = World::of(Shape::three()).await;
+    std::fs::write(file.path(), format!("{BOOTSTRAP_KEY}\n")).unwrap();
+    let mut env = TestEnv::start(ClusterOptions::three_nodes()).await;
     for (tenant, hook) in [("acme", "own"), ("globex", "foreign")] {
-        world.webhook(tenant, hook, Behaviour::default()).await;
+        env.create_webhook(tenant, hook, ResponseScript::default()).await;
     }
     // Enable authentication in a running cluster, one node at a time.
     let path = file.path().display().to_string();
-    for id in world.cluster.ids() {
-        let node = world.cluster.node(id);
-        node.set("auth.required=on".to_owned());
-        node.set(format!("auth.bootstrap_key_file={path}"));
+    for id in env.cluster.ids() {
+        let node = env.cluster.node(id);
+        node.add_setting("auth.required=on".to_owned());
+        node.add_setting(format!("auth.bootstrap_key_file={path}"));
         let address = node.http_address();
-        world.cluster.kill(id);
-        world.cluster.restart(id);
-        eventually("the node is ready", SOON, || async {
+        env.cluster.kill(id);
+        env.cluster.restart(id);
+        eventually("the node is ready", WAIT_TIMEOUT, || async {
             match http::get(address, "/readyz").await? {
                 (200, _) => Ok(()),
-                (_, why) => Err(why),
+                (_, reason) => Err(reason),
             }
         })
         .await;
     }
-    (world, file)
+    (env, file)
 }
 
-pub(crate) async fn key(cluster: &Cluster, role: &str, tenant: &str) -> String {
+pub(crate) async fn create_api_key(cluster: &Cluster, role: &str, tenant: &str) -> String {
     let all_tenants = tenant.is_empty() && matches!(role, "publisher" | "reader");
     let id = if all_tenants {
         format!("{role}-for-all")
     } else {
         role.to_owned()
     };
-    let wanted = json!({ "api_key": id, "role": role, "tenant": tenant, "all_tenants": all_tenants });
-    let (status, made) = call(
+    let new_key = json!({ "api_key": id, "role": role, "tenant": tenant, "all_tenants": all_tenants });
+    let (status, created) = call_api(
         cluster.http_addresses()[0],
-        BOOTSTRAP,
+        BOOTSTRAP_KEY,
         "POST",
         "/v1/api-keys",
-        &wanted,
+        &new_key,
     )
     .await;
-    assert_eq!(status, 200, "{made}");
-    made["secret"].as_str().unwrap().to_owned()
+    assert_eq!(status, 200, "{created}");
+    created["secret"].as_str().unwrap().to_owned()
 }
 
 /// Returns the path and body of a request for this API method. If the method takes a tenant, the request names
 /// `tenant`.
-fn request(binding: &Binding, tenant: &str) -> (String, Value) {
+fn request_for_method(binding: &Binding, tenant: &str) -> (String, Value) {
     let mut path = binding
         .path
         .replace("{tenant}", tenant)
@@ -100,11 +100,11 @@ fn request(binding: &Binding, tenant: &str) -> (String, Value) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_key_of_a_tenant_learns_anything_of_another_and_no_role_does_more_than_it_may() {
-    let (world, _file) = guarded().await;
-    let address = world.cluster.http_addresses()[1];
+async fn keys_are_limited_to_their_tenant_and_role() {
+    let (env, _file) = start_with_auth().await;
+    let address = env.cluster.http_addresses()[1];
 
-    for (role, tenant, may) in [
+    for (role, tenant, allowed) in [
         (
             "tenant",
             "acme",
@@ -135,74 +135,81 @@ async fn no_key_of_a_tenant_learns_anything_of_another_and_no_role_does_more_tha
             ],
         ),
     ] {
-        let key = key(&world.cluster, role, tenant).await;
-        let (status, _) = call(address, &key, "GET", "/metrics", &json!({})).await;
+        let key = create_api_key(&env.cluster, role, tenant).await;
+        let (status, _) = call_api(address, &key, "GET", "/metrics", &json!({})).await;
         let reads_metrics = matches!(role, "metrics" | "operator");
         assert_eq!(status, if reads_metrics { 200 } else { 403 }, "{role}");
         let has_one_purpose = matches!(role, "metrics" | "backup");
         for binding in bindings() {
             let access = access::method(&binding.grpc_path).unwrap().access;
-            let ask = async |tenant: &str| {
-                let (path, body) = request(binding, tenant);
-                let (status, answer) = call(address, &key, binding.method, &path, &body).await;
+            let call_for = async |tenant: &str| {
+                let (path, body) = request_for_method(binding, tenant);
+                let (status, response) = call_api(address, &key, binding.method, &path, &body).await;
                 assert!(
                     status < 500,
-                    "{role} {} {path}: {status} {answer}",
+                    "{role} {} {path}: {status} {response}",
                     binding.method
                 );
-                (status, answer)
+                (status, response)
             };
-            let place = format!("{role}: {} {}", binding.method, binding.path);
-            let is_allowed = (access == Access::Anybody && !has_one_purpose) || may.contains(&access);
+            let label = format!("{role}: {} {}", binding.method, binding.path);
+            let is_allowed = (access == Access::Anybody && !has_one_purpose) || allowed.contains(&access);
 
-            let (own, answer) = ask("acme").await;
-            assert_eq!(own != 403, is_allowed, "{place}: {answer}");
-            assert_ne!(own, 401, "{place}: {answer}");
+            let (own, response) = call_for("acme").await;
+            assert_eq!(own != 403, is_allowed, "{label}: {response}");
+            assert_ne!(own, 401, "{label}: {response}");
             if access != Access::Anybody && !tenant.is_empty() {
                 // The response is the same for a tenant that exists and for one that does not.
-                let (there, nowhere) = (ask("globex").await, ask("initech").await);
-                assert_eq!(there, nowhere, "{place}");
-                assert_eq!(there.0, 403, "{place}: {}", there.1);
+                let (existing, missing) = (call_for("globex").await, call_for("initech").await);
+                assert_eq!(existing, missing, "{label}");
+                assert_eq!(existing.0, 403, "{label}: {}", existing.1);
             }
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_revoked_key_opens_no_node_any_more_and_what_was_refused_is_on_record() {
-    let (world, file) = guarded().await;
-    let addresses = world.cluster.http_addresses();
-    let reader = key(&world.cluster, "reader", "acme").await;
+async fn revoked_key_is_rejected_and_denials_logged() {
+    let (env, file) = start_with_auth().await;
+    let addresses = env.cluster.http_addresses();
+    let reader = create_api_key(&env.cluster, "reader", "acme").await;
     let read = async |address, key: &str| {
-        call(address, key, "GET", "/v1/tenants/acme/destinations", &json!({})).await
+        call_api(address, key, "GET", "/v1/tenants/acme/destinations", &json!({})).await
     };
     for address in &addresses {
-        let (status, answer) = read(*address, &reader).await;
+        let (status, response) = read(*address, &reader).await;
         assert_eq!(
-            (status, answer["destinations"][0]["destination"].as_str()),
+            (status, response["destinations"][0]["destination"].as_str()),
             (200, Some("own"))
         );
     }
 
-    let (status, answer) = call(
+    let (status, response) = call_api(
         addresses[0],
-        BOOTSTRAP,
+        BOOTSTRAP_KEY,
         "DELETE",
         "/v1/api-keys/reader",
         &json!({}),
     )
     .await;
-    assert_eq!(status, 200, "{answer}");
+    assert_eq!(status, 200, "{response}");
     for address in &addresses {
-        let (status, answer) = read(*address, &reader).await;
+        let (status, response) = read(*address, &reader).await;
         assert_eq!(
-            (status, answer["reason"].as_str()),
+            (status, response["reason"].as_str()),
             (401, Some("API_KEY_INVALID"))
         );
     }
 
-    let found = eventually("the refusals are on record", SOON, || async {
-        let (_, denied) = call(addresses[0], BOOTSTRAP, "GET", "/v1/denied-requests", &json!({})).await;
+    let found = eventually("the refusals are on record", WAIT_TIMEOUT, || async {
+        let (_, denied) = call_api(
+            addresses[0],
+            BOOTSTRAP_KEY,
+            "GET",
+            "/v1/denied-requests",
+            &json!({}),
+        )
+        .await;
         let rows = denied["denied"].as_array().cloned().unwrap_or_default();
         let nodes: std::collections::BTreeSet<u64> =
             rows.iter().filter_map(|row| row["node"].as_u64()).collect();
@@ -212,9 +219,9 @@ async fn a_revoked_key_opens_no_node_any_more_and_what_was_refused_is_on_record(
     })
     .await;
     assert_eq!(found[0]["method"], "pushrail.v1.Destinations/List");
-    let (_, changes) = call(
+    let (_, changes) = call_api(
         addresses[2],
-        BOOTSTRAP,
+        BOOTSTRAP_KEY,
         "GET",
         "/v1/changes?consistency=linearizable",
         &json!({}),
@@ -228,49 +235,58 @@ async fn a_revoked_key_opens_no_node_any_more_and_what_was_refused_is_on_record(
 
     // Deleting the bootstrap key's file revokes that key. Health checks need no key, but metrics do.
     drop(file);
-    let (status, _) = read(addresses[0], BOOTSTRAP).await;
+    let (status, _) = read(addresses[0], BOOTSTRAP_KEY).await;
     let healthy = http::get(addresses[0], "/readyz").await.unwrap().0;
     let metrics = http::get(addresses[0], "/metrics").await.unwrap().0;
     assert_eq!((status, healthy, metrics), (401, 200, 401));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_can_be_formed_where_nobody_is_let_in_without_a_key() {
+async fn cluster_init_works_with_auth_required() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(file.path(), BOOTSTRAP).unwrap();
+    std::fs::write(file.path(), BOOTSTRAP_KEY).unwrap();
     let bootstrap = format!("auth.bootstrap_key_file={}", file.path().display());
-    let mut cluster = Cluster::unformed(Shape::three().set("auth.required=on").set(&bootstrap)).await;
+    let mut cluster = Cluster::new_unstarted(
+        ClusterOptions::three_nodes()
+            .with_setting("auth.required=on")
+            .with_setting(&bootstrap),
+    )
+    .await;
     for id in cluster.ids() {
         cluster.restart(id);
         let address = cluster.node(id).http_address();
-        eventually("the node answers", SOON, || async {
+        eventually("the node answers", WAIT_TIMEOUT, || async {
             http::get(address, "/healthz").await.map(drop)
         })
         .await;
     }
     let address = cluster.http_addresses()[0];
-    let members = pushrail_api::json::of(&cluster.members());
+    let members = pushrail_api::json::of(&cluster.init_request());
 
-    let (refused, _) = call(address, "a-strangers-guess", "POST", "/v1/cluster:init", &members).await;
-    let (formed, answer) = call(address, BOOTSTRAP, "POST", "/v1/cluster:init", &members).await;
+    let (rejected, _) = call_api(address, "a-strangers-guess", "POST", "/v1/cluster:init", &members).await;
+    let (formed, response) = call_api(address, BOOTSTRAP_KEY, "POST", "/v1/cluster:init", &members).await;
 
-    assert_eq!((refused, formed), (401, 200), "{answer}");
-    assert!(key(&cluster, "operator", "").await.starts_with("prk_operator_"));
+    assert_eq!((rejected, formed), (401, 200), "{response}");
+    assert!(
+        create_api_key(&cluster, "operator", "")
+            .await
+            .starts_with("prk_operator_")
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_without_a_majority_shows_an_operator_its_metrics_and_nothing_else() {
-    let (mut world, _file) = guarded().await;
-    let address = world.cluster.http_addresses()[0];
-    let operator = key(&world.cluster, "operator", "").await;
-    let metrics = key(&world.cluster, "metrics", "").await;
-    let reader = key(&world.cluster, "reader", "acme").await;
-    let status = async |key: &str, path| call(address, key, "GET", path, &json!({})).await.0;
+async fn operator_key_reads_only_metrics_without_quorum() {
+    let (mut env, _file) = start_with_auth().await;
+    let address = env.cluster.http_addresses()[0];
+    let operator = create_api_key(&env.cluster, "operator", "").await;
+    let metrics = create_api_key(&env.cluster, "metrics", "").await;
+    let reader = create_api_key(&env.cluster, "reader", "acme").await;
+    let status = async |key: &str, path| call_api(address, key, "GET", path, &json!({})).await.0;
 
-    world.cluster.kill(2);
-    world.cluster.kill(3);
+    env.cluster.kill(2);
+    env.cluster.kill(3);
 
-    eventually("the node refuses calls", SOON, || async {
+    eventually("the node refuses calls", WAIT_TIMEOUT, || async {
         let found = status(&operator, "/v1/tenants").await;
         (found == 503).then_some(()).ok_or(found.to_string())
     })

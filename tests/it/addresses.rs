@@ -6,58 +6,61 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
 use harness::api_client::event;
-use harness::cluster::{Cluster, Shape};
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::eventually::eventually;
 use harness::ports::ReservedPort;
-use harness::tls::{Certificates, Secured};
+use harness::tls::{TestCertificates, TlsPorts};
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::snapshots::{SHORT_LOG, outlast_the_log};
-use crate::world::{SOON, logs, metric_rises};
+use crate::snapshots::{SHORT_LOG, write_until_log_purged};
+use crate::test_env::{WAIT_TIMEOUT, wait_for_log, wait_for_nonzero_metric};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn peers_recover_from_reaching_the_wrong_node_without_tls() {
-    recovers(Shape::three()).await;
+async fn peers_recover_from_stale_dns_without_tls() {
+    assert_recovers_from_stale_dns(ClusterOptions::three_nodes()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn peers_recover_from_reaching_the_wrong_node_with_tls() {
+async fn peers_recover_from_stale_dns_with_tls() {
     let directory = tempfile::tempdir().unwrap();
     // All certificates name the same host, so the handshake with the wrong node succeeds.
-    let certificates = Certificates::make(directory.path(), &[1, 2, 3]);
-    recovers(Shape::three().certificates(&certificates, Secured::Peers)).await;
+    let certificates = TestCertificates::generate(directory.path(), &[1, 2, 3]);
+    assert_recovers_from_stale_dns(
+        ClusterOptions::three_nodes().with_certificates(&certificates, TlsPorts::Peers),
+    )
+    .await;
 }
 
-async fn recovers(shape: Shape) {
-    let mut cluster = Cluster::unformed(shape.set(SHORT_LOG)).await;
-    let mut request = cluster.members();
+async fn assert_recovers_from_stale_dns(options: ClusterOptions) {
+    let mut cluster = Cluster::new_unstarted(options.with_setting(SHORT_LOG)).await;
+    let mut request = cluster.init_request();
     let (mut names, mut real) = (BTreeMap::new(), BTreeMap::new());
     for member in &mut request.members {
         let address = cluster.node(member.node).peer_address();
-        let name = Name::of(address).await;
+        let name = FakeDnsProxy::start(address).await;
         member.peer = name.port.address().to_string();
         names.insert(member.node, name);
         real.insert(member.node, address);
         cluster.restart(member.node);
     }
     // Node 3's address first leads to node 2. `cluster init` must fail, and then succeed once the address is corrected.
-    names[&3].point_at(real[&2]);
+    names[&3].set_target(real[&2]);
     let api = cluster.api(1);
-    eventually("node 2 responds in place of node 3", SOON, || async {
+    eventually("node 2 responds in place of node 3", WAIT_TIMEOUT, || async {
         let error = api.cluster().init(request.clone()).await.unwrap_err();
         let misdirected = error.message().contains("is node 2");
         misdirected.then_some(()).ok_or(error.to_string())
     })
     .await;
-    names[&3].point_at(real[&3]);
-    eventually("the cluster forms", SOON, || async {
+    names[&3].set_target(real[&3]);
+    eventually("the cluster forms", WAIT_TIMEOUT, || async {
         let formed = api.cluster().init(request.clone()).await;
         formed.map_err(|status| status.to_string())
     })
     .await;
-    cluster.ready().await;
+    cluster.wait_until_ready().await;
     api.create_tenant("acme").await.unwrap();
 
     // Point two addresses at the wrong node, one after the other. First, the heartbeats, entries and snapshot that the
@@ -65,41 +68,41 @@ async fn recovers(shape: Shape) {
     // to the leader reach the wrong node.
     let (leader, away) = (cluster.leader().await, cluster.follower().await);
     let third = 6 - leader - away;
-    names[&away].point_at(real[&third]);
+    names[&away].set_target(real[&third]);
     cluster.kill(away);
     let running = cluster.http_addresses();
-    outlast_the_log(&cluster.api(leader), &running).await;
-    names[&away].has_served(3).await;
-    names[&leader].point_at(real[&third]);
+    write_until_log_purged(&cluster.api(leader), &running).await;
+    names[&away].wait_for_connections(3).await;
+    names[&leader].set_target(real[&third]);
     cluster.restart(away);
-    names[&leader].has_served(2).await;
+    names[&leader].wait_for_connections(2).await;
     for (id, name) in &names {
-        name.point_at(real[id]);
+        name.set_target(real[id]);
     }
-    serves_everywhere(&mut cluster).await;
-    metric_rises(&mut cluster, away, "pushrail_snapshots_installed_total").await;
+    assert_all_nodes_accept_events(&mut cluster).await;
+    wait_for_nonzero_metric(&mut cluster, away, "pushrail_snapshots_installed_total").await;
 
     // All nodes restart with each other's addresses, so that requests for votes reach the wrong node.
     cluster.kill_all();
     for (id, name) in &names {
-        name.point_at(real[&(id % 3 + 1)]);
+        name.set_target(real[&(id % 3 + 1)]);
     }
     for id in cluster.ids() {
         cluster.restart(id);
     }
     for id in cluster.ids() {
-        logs(&mut cluster, id, "another node responds at a member's address").await;
+        wait_for_log(&mut cluster, id, "another node responds at a member's address").await;
     }
     for (id, name) in &names {
-        name.point_at(real[id]);
+        name.set_target(real[id]);
     }
-    serves_everywhere(&mut cluster).await;
+    assert_all_nodes_accept_events(&mut cluster).await;
 }
 
-async fn serves_everywhere(cluster: &mut Cluster) {
-    cluster.ready().await;
+async fn assert_all_nodes_accept_events(cluster: &mut Cluster) {
+    cluster.wait_until_ready().await;
     for api in cluster.apis() {
-        eventually("the node accepts an event", SOON, || async {
+        eventually("the node accepts an event", WAIT_TIMEOUT, || async {
             let published = api.publish(event("acme", "orders.paid", "{}")).await;
             published.map_err(|status| status.to_string())
         })
@@ -108,19 +111,19 @@ async fn serves_everywhere(cluster: &mut Cluster) {
 }
 
 /// A TCP relay that behaves like a DNS name: changing its target affects only new connections.
-struct Name {
+struct FakeDnsProxy {
     port: ReservedPort,
     /// The current target, and the number of connections that were made to it.
     record: Arc<Mutex<(SocketAddr, usize)>>,
     _task: AbortOnDropHandle<()>,
 }
 
-impl Name {
-    async fn of(target: SocketAddr) -> Self {
+impl FakeDnsProxy {
+    async fn start(target: SocketAddr) -> Self {
         let port = ReservedPort::reserve();
         let listener = TcpListener::bind(port.address()).await.unwrap();
         let record = Arc::new(Mutex::new((target, 0)));
-        let task = tokio::spawn(Self::relay(listener, Arc::clone(&record)));
+        let task = tokio::spawn(Self::relay_connections(listener, Arc::clone(&record)));
         Self {
             port,
             record,
@@ -128,7 +131,7 @@ impl Name {
         }
     }
 
-    async fn relay(listener: TcpListener, record: Arc<Mutex<(SocketAddr, usize)>>) {
+    async fn relay_connections(listener: TcpListener, record: Arc<Mutex<(SocketAddr, usize)>>) {
         while let Ok((mut caller, _)) = listener.accept().await {
             let target = record.lock().unwrap().0;
             let Ok(mut node) = TcpStream::connect(target).await else {
@@ -143,14 +146,16 @@ impl Name {
         }
     }
 
-    fn point_at(&self, target: SocketAddr) {
+    fn set_target(&self, target: SocketAddr) {
         *self.record.lock().unwrap() = (target, 0);
     }
 
-    async fn has_served(&self, connections: usize) {
-        eventually("peers connect to the current target", SOON, || async {
-            let made = self.record.lock().unwrap().1;
-            (made >= connections).then_some(()).ok_or(made.to_string())
+    async fn wait_for_connections(&self, connections: usize) {
+        eventually("peers connect to the current target", WAIT_TIMEOUT, || async {
+            let accepted = self.record.lock().unwrap().1;
+            (accepted >= connections)
+                .then_some(())
+                .ok_or(accepted.to_string())
         })
         .await;
     }

@@ -6,12 +6,12 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use harness::audit::settled;
-use harness::behaviour::Behaviour;
+use harness::audit::wait_until_drained;
 use harness::process::{OnHarnessExit, Process, log_tail};
+use harness::response_script::ResponseScript;
 
-use crate::over_http::{node_packages, run};
-use crate::world::{SOON, World};
+use crate::over_http::{install_node_packages, run_checked};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 /// Imports the README's program, and defines `send` with its client.
 const SDK: &str = "
@@ -29,7 +29,7 @@ def send(key):
 
 /// A Python script that follows `SDK` or `GRPC`, whose import publishes one event. The script keeps publishing until
 /// the file named by its argument exists. Finally, it prints the number of published events.
-const MORE: &str = "
+const PUBLISH_LOOP: &str = "
 import itertools, os, sys
 for number in itertools.count(2):
     send('sent-%d' % number)
@@ -46,7 +46,8 @@ fn set_up(page: &str, heading: &str, name: &str) -> PathBuf {
     let page = fs::read_to_string(root.join(page)).unwrap();
     let (_, section) = page.split_once(heading).expect("the page has the heading");
 
-    let commands = block(section, "sh").replace(&format!("~/{name}"), &folder.display().to_string());
+    let commands =
+        first_code_block(section, "sh").replace(&format!("~/{name}"), &folder.display().to_string());
     let output = Command::new("sh")
         .args(["-ec", &commands])
         .current_dir(root)
@@ -56,38 +57,40 @@ fn set_up(page: &str, heading: &str, name: &str) -> PathBuf {
         .output()
         .unwrap();
     assert!(output.status.success(), "{commands}\n{output:?}");
-    fs::write(folder.join("publish.py"), block(section, "python")).unwrap();
+    fs::write(folder.join("publish.py"), first_code_block(section, "python")).unwrap();
     folder
 }
 
 /// Returns the first code block in this language.
-fn block<'a>(text: &'a str, language: &str) -> &'a str {
+fn first_code_block<'a>(text: &'a str, language: &str) -> &'a str {
     let (_, after) = text.split_once(&format!("```{language}\n")).unwrap();
     after.split_once("```").unwrap().0
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_readmes_application_publishes_once_and_goes_on_when_the_first_node_dies() {
+async fn readme_app_publishes_once_and_fails_over() {
     let folder = set_up("README.md", "\n## Publish from your application\n", "shop");
 
-    publishes_once_and_survives_the_first_node(&folder, SDK).await;
+    assert_dedupes_and_fails_over(&folder, SDK).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_pages_python_grpc_client_publishes_once_and_survives_the_first_node() {
+async fn python_grpc_example_dedupes_and_fails_over() {
     let folder = set_up("node/docs/publish.md", "\n## gRPC\n", "shop-grpc");
 
-    publishes_once_and_survives_the_first_node(&folder, GRPC).await;
+    assert_dedupes_and_fails_over(&folder, GRPC).await;
 }
 
 /// Runs the program in `folder` twice. During the second run, publishes more events with `send`, and kills node 1.
-async fn publishes_once_and_survives_the_first_node(folder: &Path, send: &str) {
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "order", Behaviour::default()).await;
+async fn assert_dedupes_and_fails_over(folder: &Path, send: &str) {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "order", ResponseScript::default())
+        .await;
     let (mut servers, mut http_servers) = (Vec::new(), Vec::new());
-    for id in world.cluster.ids() {
-        servers.push(world.cluster.node(id).client_address().to_string());
-        http_servers.push(world.cluster.node(id).http_address().to_string());
+    for id in env.cluster.ids() {
+        servers.push(env.cluster.node(id).client_address().to_string());
+        http_servers.push(env.cluster.node(id).http_address().to_string());
     }
     let environment = [
         ("PUSHRAIL_SERVER".to_owned(), servers.join(",")),
@@ -95,24 +98,26 @@ async fn publishes_once_and_survives_the_first_node(folder: &Path, send: &str) {
         ("PUSHRAIL_TENANT".to_owned(), "acme".to_owned()),
         ("PYTHONPATH".to_owned(), folder.display().to_string()),
     ];
-    let log = world.cluster.directory().join("application.log");
-    let enough = world.cluster.directory().join("enough");
+    let log = env.cluster.directory().join("application.log");
+    let stop_file = env.cluster.directory().join("enough");
     let python = |args: &[String]| {
         let python = folder.join("venv/bin/python");
         Process::spawn_with_env(&environment, &python, args, OnHarnessExit::Kill, &log).unwrap()
     };
 
     let program = folder.join("publish.py").display().to_string();
-    let once = python(&[program]).wait_for_exit(SOON).await.unwrap();
-    let script = format!("{send}{MORE}");
-    let mut more = python(&["-c".to_owned(), script, enough.display().to_string()]);
-    world.arrived(&hook, 50).await;
-    world.cluster.kill(1);
-    let before = world.receiver.taken(&hook.path).len();
-    world.arrived(&hook, before + 50).await;
-    fs::write(&enough, "").unwrap();
-    let ended = more.wait_for_exit(SOON).await.unwrap();
-    settled(&world.api(), &world.endpoints, SOON).await.unwrap();
+    let once = python(&[program]).wait_for_exit(WAIT_TIMEOUT).await.unwrap();
+    let script = format!("{send}{PUBLISH_LOOP}");
+    let mut more = python(&["-c".to_owned(), script, stop_file.display().to_string()]);
+    env.wait_for_events(&hook, 50).await;
+    env.cluster.kill(1);
+    let before = env.receiver.accepted_counts(&hook.path).len();
+    env.wait_for_events(&hook, before + 50).await;
+    fs::write(&stop_file, "").unwrap();
+    let ended = more.wait_for_exit(WAIT_TIMEOUT).await.unwrap();
+    wait_until_drained(&env.api(), &env.endpoints, WAIT_TIMEOUT)
+        .await
+        .unwrap();
 
     let printed = log_tail(&log, 50);
     assert!(once.success() && ended.success(), "{printed}");
@@ -121,18 +126,20 @@ async fn publishes_once_and_survives_the_first_node(folder: &Path, send: &str) {
     };
     assert!(first.starts_with("evt_"), "{printed}");
     assert_eq!(first, again, "the same idempotency key is the same event");
-    let arrived = world.receiver.taken(&hook.path).len();
+    let arrived = env.receiver.accepted_counts(&hook.path).len();
     assert_eq!(arrived.to_string(), published, "each event was published once");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_pages_programs_in_typescript_publish_one_event() {
-    let folder = node_packages().join("publish");
+async fn typescript_examples_publish_one_event() {
+    let folder = install_node_packages().join("publish");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let page = fs::read_to_string(root.join("node/docs/publish.md")).unwrap();
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "order", Behaviour::default()).await;
-    let node = world.cluster.node(1);
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "order", ResponseScript::default())
+        .await;
+    let node = env.cluster.node(1);
     let url = format!("http://{}/v1/tenants/acme", node.http_address());
     let server = node.client_address().to_string();
     drop(fs::remove_dir_all(&folder));
@@ -147,20 +154,23 @@ async fn the_pages_programs_in_typescript_publish_one_event() {
             text.split("```").next().unwrap(),
         )
         .unwrap();
-        let node = |words: String| {
+        let node = |command_line: String| {
             let mut node = Command::new("node");
-            node.args(words.split(' ')).current_dir(&folder);
-            run(node
-                .env("PUSHRAIL_URL", &url)
-                .env("PUSHRAIL_SERVER", &server)
-                .env("PUSHRAIL_TENANT", "acme"))
+            node.args(command_line.split(' ')).current_dir(&folder);
+            run_checked(
+                node.env("PUSHRAIL_URL", &url)
+                    .env("PUSHRAIL_SERVER", &server)
+                    .env("PUSHRAIL_TENANT", "acme"),
+            )
         };
         let compiler =
             "../node_modules/typescript/bin/tsc --strict --module nodenext --target es2022 --types node";
         node(format!("{compiler} {program}.mts"));
         printed.push(node(format!("{program}.mjs")));
     }
-    settled(&world.api(), &world.endpoints, SOON).await.unwrap();
+    wait_until_drained(&env.api(), &env.endpoints, WAIT_TIMEOUT)
+        .await
+        .unwrap();
 
     let event = printed[1].trim_end();
     assert!(
@@ -168,7 +178,7 @@ async fn the_pages_programs_in_typescript_publish_one_event() {
         "{printed:?}"
     );
     assert_eq!(
-        world.receiver.taken(&hook.path).len(),
+        env.receiver.accepted_counts(&hook.path).len(),
         1,
         "the same idempotency key is the same event"
     );

@@ -8,28 +8,28 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::Command;
 
-use harness::behaviour::Behaviour;
 use harness::eventually::eventually;
-use harness::load::Load;
+use harness::load::LoadGenerator;
 use harness::process::{OnHarnessExit, Process, Signal, pushrail_binary};
+use harness::response_script::ResponseScript;
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 /// A directory for exports, and the cluster's addresses. Commands try the addresses in order, starting with a node that
 /// the test chooses.
-struct Workspace {
+struct ExportWorkspace {
     home: PathBuf,
     servers: String,
 }
 
-impl Workspace {
-    fn of(world: &mut World, first: u64) -> Self {
-        let mut nodes = world.cluster.ids();
+impl ExportWorkspace {
+    fn new(env: &mut TestEnv, first: u64) -> Self {
+        let mut nodes = env.cluster.ids();
         nodes.sort_by_key(|id| *id != first);
-        let address = |id: &u64| world.cluster.node(*id).client_address().to_string();
+        let address = |id: &u64| env.cluster.node(*id).client_address().to_string();
         let servers: Vec<String> = nodes.iter().map(address).collect();
         Self {
-            home: world.cluster.directory(),
+            home: env.cluster.directory(),
             servers: servers.join(","),
         }
     }
@@ -43,7 +43,7 @@ impl Workspace {
         (output.status.code(), String::from_utf8(text).unwrap())
     }
 
-    fn runs(&self, line: &str) -> String {
+    fn run_ok(&self, line: &str) -> String {
         let (code, text) = self.run(line);
         assert_eq!(code, Some(0), "`{line}` said: {text}");
         text
@@ -55,11 +55,13 @@ impl Workspace {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_attempt_is_followed_and_exported_once_though_a_node_dies() {
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "orders", Behaviour::default()).await;
-    let asked = world.cluster.follower().await;
-    let workspace = Workspace::of(&mut world, asked);
+async fn attempt_tail_and_export_survive_node_crash() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    let queried = env.cluster.follower().await;
+    let workspace = ExportWorkspace::new(&mut env, queried);
     let screen = workspace.home.join("screen");
     let args = [
         "attempts",
@@ -78,23 +80,23 @@ async fn each_attempt_is_followed_and_exported_once_though_a_node_dies() {
         let lines = text.lines().filter(|line| line.starts_with("att_"));
         lines.map(str::to_owned).collect::<Vec<_>>()
     };
-    eventually("it follows", SOON, || async {
+    eventually("it follows", WAIT_TIMEOUT, || async {
         let text = workspace.read("screen");
         text.contains("following attempts").then_some(()).ok_or(text)
     })
     .await;
 
-    let others = world.cluster.apis().into_iter().filter(|api| api.node() != asked);
-    let load = Load::start(others.collect(), World::plan("tail", &[hook], 600));
-    load.reaches(200, SOON).await;
-    world.cluster.kill(asked);
-    let events = load.finish(SOON).await.unwrap();
+    let others = env.cluster.apis().into_iter().filter(|api| api.node() != queried);
+    let load = LoadGenerator::start(others.collect(), TestEnv::load_plan("tail", &[hook], 600));
+    load.wait_for_acknowledged(200, WAIT_TIMEOUT).await;
+    env.cluster.kill(queried);
+    let events = load.finish(WAIT_TIMEOUT).await.unwrap();
 
-    let exported = eventually("every attempt is exported", SOON, || async {
+    let exported = eventually("every attempt is exported", WAIT_TIMEOUT, || async {
         std::fs::remove_file(workspace.home.join("all")).ok();
-        workspace.runs("attempts export --tenant acme --file all");
+        workspace.run_ok("attempts export --tenant acme --file all");
         let text = workspace.read("all");
-        let missing = events.iter().filter(|one| !text.contains(&one.event)).count();
+        let missing = events.iter().filter(|acked| !text.contains(&acked.event)).count();
         match missing {
             0 => Ok(text),
             _ => Err(format!("{missing} events have no attempt")),
@@ -108,7 +110,7 @@ async fn each_attempt_is_followed_and_exported_once_though_a_node_dies() {
         .collect();
     let once: BTreeSet<&String> = exported.iter().collect();
     assert_eq!(once.len(), exported.len());
-    let followed = eventually("the last attempt is shown", SOON, || async {
+    let followed = eventually("the last attempt is shown", WAIT_TIMEOUT, || async {
         let shown = attempts();
         match shown.last() == exported.last() {
             true => Ok(shown),
@@ -121,29 +123,30 @@ async fn each_attempt_is_followed_and_exported_once_though_a_node_dies() {
         "as they were recorded, without a gap"
     );
     tail.signal(Signal::Int);
-    assert!(tail.wait_for_exit(SOON).await.unwrap().success());
+    assert!(tail.wait_for_exit(WAIT_TIMEOUT).await.unwrap().success());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_export_of_changes_proves_itself_and_names_what_was_touched() {
-    let mut world = World::three().await;
+async fn change_export_verification_finds_tampering() {
+    let mut env = TestEnv::start_three_nodes().await;
     for tenant in ["acme", "globex"] {
-        world.webhook(tenant, "orders", Behaviour::default()).await;
+        env.create_webhook(tenant, "orders", ResponseScript::default())
+            .await;
     }
-    let workspace = Workspace::of(&mut world, 1);
-    workspace.runs("destinations pause orders --tenant acme --actor =ann");
-    workspace.runs("destinations resume orders --tenant acme");
+    let workspace = ExportWorkspace::new(&mut env, 1);
+    workspace.run_ok("destinations pause orders --tenant acme --actor =ann");
+    workspace.run_ok("destinations resume orders --tenant acme");
 
-    workspace.runs("changes export --file all");
-    workspace.runs("changes export --tenant acme --file own");
-    workspace.runs("changes export --tenant acme --format csv --bom --file own.csv");
-    workspace.runs("changes verify all");
-    workspace.runs("changes verify own");
+    workspace.run_ok("changes export --file all");
+    workspace.run_ok("changes export --tenant acme --file own");
+    workspace.run_ok("changes export --tenant acme --format csv --bom --file own.csv");
+    workspace.run_ok("changes verify all");
+    workspace.run_ok("changes verify own");
     let (code, text) = workspace.run("changes export --file own");
     assert_eq!(code, Some(5), "{text}");
     let own = workspace.read("own");
     std::fs::write(workspace.home.join("altered"), own.replace("=ann", "=bob")).unwrap();
-    let without = own.lines().enumerate().filter(|(place, _)| *place != 1);
+    let without = own.lines().enumerate().filter(|(index, _)| *index != 1);
     let without: String = without.map(|(_, line)| format!("{line}\n")).collect();
     std::fs::write(workspace.home.join("shorter"), without).unwrap();
 

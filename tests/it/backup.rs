@@ -2,60 +2,63 @@
 
 use std::net::SocketAddr;
 
-use harness::api_client::{event, incompressible};
-use harness::behaviour::Behaviour;
-use harness::cluster::{Cluster, Shape};
+use harness::api_client::{event, incompressible_bytes};
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::http::post_json;
 use harness::process::pushrail_binary;
-use harness::released::{NEWEST_RELEASE, program};
+use harness::released::{NEWEST_RELEASE, unpack_binary};
+use harness::response_script::ResponseScript;
 use serde_json::Value;
 
-use crate::doctor::damage_largest;
-use crate::restore::{restore_line, start_restored};
-use crate::terminal::{Terminal, has};
-use crate::world::{SOON, World, metric_rises};
+use crate::doctor::corrupt_largest_file;
+use crate::restore::{restore_command, start_restored};
+use crate::terminal::{CliTerminal, assert_contains};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT, wait_for_nonzero_metric};
 
 const BACKUP: &str = "pushrail cluster backup --to backup";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repeated_backup_fetches_what_has_changed_or_is_damaged_and_a_restore_refuses_damage() {
-    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
-    let (terminal, api) = (Terminal::at(&mut cluster, 1), cluster.api(1));
+async fn backup_is_incremental_and_restore_verifies_it() {
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let (terminal, api) = (CliTerminal::for_node(&mut cluster, 1), cluster.api(1));
     api.create_tenant("acme").await.unwrap();
     for number in 0..20 {
-        api.publish(event("acme", "a", incompressible(number, 200_000)))
+        api.publish(event("acme", "a", incompressible_bytes(number, 200_000)))
             .await
             .unwrap();
     }
 
-    let first = terminal.json(BACKUP);
+    let first = terminal.run_json(BACKUP);
     terminal.publish("{}");
-    let second = terminal.json(BACKUP);
+    let second = terminal.run_json(BACKUP);
 
     assert!(first["fetched_bytes"].as_u64() > Some(4_000_000), "{first}");
     assert!(second["fetched_bytes"].as_u64() < Some(400_000), "{second}");
     assert!(second["index"].as_u64() > first["index"].as_u64());
     assert_eq!(
-        terminal.runs("ls backup/files | wc -l"),
+        terminal.run_ok("ls backup/files | wc -l"),
         second["files"].to_string()
     );
     terminal
-        .says("echo left: $(ls node-1/snapshots | wc -l)", "left: 0")
+        .wait_for_output("echo left: $(ls node-1/snapshots | wc -l)", "left: 0")
         .await;
-    metric_rises(&mut cluster, 1, "pushrail_backup_timestamp_seconds").await;
+    wait_for_nonzero_metric(&mut cluster, 1, "pushrail_backup_timestamp_seconds").await;
 
-    let name = damage_largest(&terminal.home.join("backup/files"));
+    let name = corrupt_largest_file(&terminal.home.join("backup/files"));
     let restore = "pushrail cluster restore --from backup --data-dir new --member 1=a:1,a:2,a:3";
-    has(&terminal.exits(1, "pushrail doctor --data-dir backup"), &name);
-    has(&terminal.exits(1, restore), &name);
-    terminal.runs(BACKUP);
-    terminal.runs("pushrail doctor --data-dir backup");
-    terminal.runs(restore);
+    assert_contains(
+        &terminal.run_expecting_code(1, "pushrail doctor --data-dir backup"),
+        &name,
+    );
+    assert_contains(&terminal.run_expecting_code(1, restore), &name);
+    terminal.run_ok(BACKUP);
+    terminal.run_ok("pushrail doctor --data-dir backup");
+    terminal.run_ok(restore);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fifth_backup_at_a_time_is_refused_with_the_limit() {
-    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
+async fn rejects_fifth_concurrent_backup() {
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
     let address = cluster.node(1).http_address();
     for _ in 0..4 {
         assert_eq!(post_json(address, "/v1/backups", "{}").await.unwrap().0, 200);
@@ -64,18 +67,18 @@ async fn a_fifth_backup_at_a_time_is_refused_with_the_limit() {
     let (status, problem) = post_json(address, "/v1/backups", "{}").await.unwrap();
 
     assert_eq!(status, 429, "{problem}");
-    has(&problem, "limit reached: at most 4 backups at a time");
+    assert_contains(&problem, "limit reached: at most 4 backups at a time");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn neither_backup_nor_restore_writes_over_anything_else() {
-    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
-    let other = Cluster::start(Shape::three().nodes(1)).await;
-    let terminal = Terminal::at(&mut cluster, 1);
-    terminal.runs(BACKUP);
+async fn backup_and_restore_never_overwrite_files() {
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let other = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let terminal = CliTerminal::for_node(&mut cluster, 1);
+    terminal.run_ok(BACKUP);
     let restore = "pushrail cluster restore --member 1=a:1,a:2,a:3";
 
-    for (line, words) in [
+    for (line, expected) in [
         (
             format!("{BACKUP} --server {}", other.addresses(1).client),
             "contains a backup of cluster",
@@ -94,31 +97,31 @@ async fn neither_backup_nor_restore_writes_over_anything_else() {
             "another process",
         ),
     ] {
-        has(&terminal.exits(5, &line), words);
+        assert_contains(&terminal.run_expecting_code(5, &line), expected);
     }
 
-    terminal.runs("pushrail doctor --data-dir backup");
-    cluster.check();
+    terminal.run_ok("pushrail doctor --data-dir backup");
+    cluster.assert_no_crashes();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn handles_more_state_files_than_open_file_limit() {
     const OPEN_FILES_MAX: u64 = 80;
-    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
-    let terminal = Terminal::at(&mut cluster, 1);
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let terminal = CliTerminal::for_node(&mut cluster, 1);
     let api = cluster.api(1);
     api.create_tenant("acme").await.unwrap();
     for seed in 0..100 {
-        api.publish(event("acme", "a", incompressible(seed, 3000)))
+        api.publish(event("acme", "a", incompressible_bytes(seed, 3000)))
             .await
             .unwrap();
         flush_state(cluster.node(1).http_address()).await;
     }
     // This also lowers the hard limit, so that the command cannot raise it.
-    let run_limited = |command: &str| terminal.json(&format!("ulimit -n {OPEN_FILES_MAX}; {command}"));
+    let run_limited = |command: &str| terminal.run_json(&format!("ulimit -n {OPEN_FILES_MAX}; {command}"));
 
     let backup = run_limited(BACKUP);
-    cluster.node(1).terminate(SOON).await;
+    cluster.node(1).terminate(WAIT_TIMEOUT).await;
 
     assert!(backup["files"].as_u64() > Some(OPEN_FILES_MAX), "{backup}");
     for directory in ["backup", "node-1"] {
@@ -149,53 +152,60 @@ mod mixed_versions {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_cluster_of_the_first_release_is_backed_up_through_its_first_new_node() {
-        let aside = tempfile::tempdir().unwrap();
-        let old = program("2d739e8", aside.path());
-        let mut world = World::of(Shape::three().program(&old)).await;
-        let hook = world.webhook("acme", "hook", Behaviour::default()).await;
-        world.api().pause("acme", "hook").await.unwrap();
-        world.cluster.node(1).terminate(SOON).await;
-        world.cluster.node(1).run_with(&pushrail_binary());
-        world.cluster.restart(1);
-        world.cluster.ready().await;
-        let live = Terminal::of(&mut world);
+    async fn backs_up_old_cluster_through_upgraded_node() {
+        let scratch_dir = tempfile::tempdir().unwrap();
+        let old = unpack_binary("2d739e8", scratch_dir.path());
+        let mut env = TestEnv::start(ClusterOptions::three_nodes().with_program(&old)).await;
+        let hook = env
+            .create_webhook("acme", "hook", ResponseScript::default())
+            .await;
+        env.api().pause("acme", "hook").await.unwrap();
+        env.cluster.node(1).terminate(WAIT_TIMEOUT).await;
+        env.cluster.node(1).set_program(&pushrail_binary());
+        env.cluster.restart(1);
+        env.cluster.wait_until_ready().await;
+        let live = CliTerminal::new(&mut env);
         let before = live.publish("1");
 
-        assert_eq!(live.json(BACKUP)["format"], 1);
-        has(&live.exits(5, "pushrail cluster verify"), "needs data format 2");
+        assert_eq!(live.run_json(BACKUP)["format"], 1);
+        assert_contains(
+            &live.run_expecting_code(5, "pushrail cluster verify"),
+            "needs data format 2",
+        );
         let after = live.publish("2");
-        world.cluster.check();
-        let mut restored = Cluster::unformed(Shape::three().nodes(1)).await;
-        live.runs(&restore_line(&mut restored, "backup"));
+        env.cluster.assert_no_crashes();
+        let mut restored = Cluster::new_unstarted(ClusterOptions::three_nodes().with_nodes(1)).await;
+        live.run_ok(&restore_command(&mut restored, "backup"));
         let terminal = start_restored(&mut restored).await;
-        terminal.runs("pushrail cluster resume --yes");
-        restored.ready().await;
-        terminal.runs("pushrail destinations resume hook");
+        terminal.run_ok("pushrail cluster resume --yes");
+        restored.wait_until_ready().await;
+        terminal.run_ok("pushrail destinations resume hook");
 
-        assert!(world.arrived(&hook, 1).await.contains_key(&before));
+        assert!(env.wait_for_events(&hook, 1).await.contains_key(&before));
         assert!(terminal.publish("3") > after);
-        assert_eq!(terminal.json("pushrail cluster status")["format"], 2);
+        assert_eq!(terminal.run_json("pushrail cluster status")["format"], 2);
     }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn restores_backup_of_newest_release() {
         let directory = tempfile::tempdir().unwrap();
-        let old = program(NEWEST_RELEASE, directory.path());
-        let mut world = World::of(Shape::three().nodes(1).program(&old)).await;
-        let hook = world.webhook("acme", "hook", Behaviour::default()).await;
-        world.api().pause("acme", "hook").await.unwrap();
-        let live = Terminal::of(&mut world);
+        let old = unpack_binary(NEWEST_RELEASE, directory.path());
+        let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1).with_program(&old)).await;
+        let hook = env
+            .create_webhook("acme", "hook", ResponseScript::default())
+            .await;
+        env.api().pause("acme", "hook").await.unwrap();
+        let live = CliTerminal::new(&mut env);
         let event = live.publish("1");
-        live.runs(&format!("{} cluster backup --to backup", old.display()));
+        live.run_ok(&format!("{} cluster backup --to backup", old.display()));
 
-        let mut restored = Cluster::unformed(Shape::three().nodes(1)).await;
-        live.runs(&restore_line(&mut restored, "backup"));
+        let mut restored = Cluster::new_unstarted(ClusterOptions::three_nodes().with_nodes(1)).await;
+        live.run_ok(&restore_command(&mut restored, "backup"));
         let terminal = start_restored(&mut restored).await;
-        terminal.runs("pushrail cluster resume --yes");
-        restored.ready().await;
-        terminal.runs("pushrail destinations resume hook");
+        terminal.run_ok("pushrail cluster resume --yes");
+        restored.wait_until_ready().await;
+        terminal.run_ok("pushrail destinations resume hook");
 
-        assert!(world.arrived(&hook, 1).await.contains_key(&event));
+        assert!(env.wait_for_events(&hook, 1).await.contains_key(&event));
     }
 }

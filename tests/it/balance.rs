@@ -2,47 +2,48 @@
 
 use std::collections::BTreeMap;
 
-use harness::behaviour::Behaviour;
-use harness::cluster::Shape;
+use harness::cluster::ClusterOptions;
 use harness::eventually::eventually;
-use harness::load::{Load, Plan};
+use harness::load::{LoadGenerator, LoadPlan};
 use harness::process::pushrail_binary;
-use harness::released::{NEWEST_RELEASE, program};
+use harness::released::{NEWEST_RELEASE, unpack_binary};
+use harness::response_script::ResponseScript;
 
-use crate::replicas::same_state_everywhere;
-use crate::terminal::Terminal;
-use crate::world::{SOON, World};
+use crate::replicas::assert_replicas_identical;
+use crate::terminal::CliTerminal;
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 const TENANTS: usize = 48;
 
-async fn with_webhooks_of_one_name(shape: Shape) -> World {
-    let mut world = World::of(shape).await;
+async fn start_with_same_named_webhooks(options: ClusterOptions) -> TestEnv {
+    let mut env = TestEnv::start(options).await;
     for number in 0..TENANTS {
         let tenant = format!("tenant-{number}");
-        world.webhook(&tenant, "webhook", Behaviour::default()).await;
+        env.create_webhook(&tenant, "webhook", ResponseScript::default())
+            .await;
     }
-    world
+    env
 }
 
 /// Returns how many webhooks each node owns. Nodes that own no webhook are omitted.
-async fn owners(world: &World) -> BTreeMap<u64, usize> {
+async fn webhooks_per_owner(env: &TestEnv) -> BTreeMap<u64, usize> {
     let mut counts = BTreeMap::new();
-    for endpoint in &world.endpoints {
-        *counts.entry(world.owner(endpoint).await).or_default() += 1;
+    for endpoint in &env.endpoints {
+        *counts.entry(env.owner_node(endpoint).await).or_default() += 1;
     }
     counts
 }
 
-async fn upgrade(world: &mut World, node: u64) {
-    world.cluster.node(node).terminate(SOON).await;
-    world.cluster.node(node).run_with(&pushrail_binary());
-    world.cluster.restart(node);
-    world.cluster.ready().await;
+async fn upgrade_node(env: &mut TestEnv, node: u64) {
+    env.cluster.node(node).terminate(WAIT_TIMEOUT).await;
+    env.cluster.node(node).set_program(&pushrail_binary());
+    env.cluster.restart(node);
+    env.cluster.wait_until_ready().await;
 }
 
-async fn becomes_spread(world: &World) {
-    eventually("each node owns some of the webhooks", SOON, || async {
-        let counts = owners(world).await;
+async fn wait_until_balanced(env: &TestEnv) {
+    eventually("each node owns some of the webhooks", WAIT_TIMEOUT, || async {
+        let counts = webhooks_per_owner(env).await;
         let is_spread = counts.len() == 3 && counts.values().all(|count| *count >= TENANTS / 8);
         is_spread.then_some(()).ok_or_else(|| format!("{counts:?}"))
     })
@@ -50,20 +51,20 @@ async fn becomes_spread(world: &World) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn webhooks_of_one_name_are_spread_and_the_status_shows_each_nodes_rate() {
-    let mut world = with_webhooks_of_one_name(Shape::three()).await;
-    becomes_spread(&world).await;
-    let terminal = Terminal::of(&mut world);
-    let plan = Plan {
+async fn same_named_webhooks_spread_across_nodes() {
+    let mut env = start_with_same_named_webhooks(ClusterOptions::three_nodes()).await;
+    wait_until_balanced(&env).await;
+    let terminal = CliTerminal::new(&mut env);
+    let plan = LoadPlan {
         callers: 1,
-        ..World::plan("balance", &world.endpoints, usize::MAX)
+        ..TestEnv::load_plan("balance", &env.endpoints, usize::MAX)
     };
 
-    let load = Load::start(world.cluster.apis(), plan);
+    let load = LoadGenerator::start(env.cluster.apis(), plan);
 
-    eventually("every node reports deliveries", SOON, || async {
+    eventually("every node reports deliveries", WAIT_TIMEOUT, || async {
         let status: serde_json::Value =
-            serde_json::from_str(&terminal.runs("pushrail cluster status -o json")).unwrap();
+            serde_json::from_str(&terminal.run_ok("pushrail cluster status -o json")).unwrap();
         let delivers = |node: usize| status["members"][node]["deliveries_per_second"].as_u64() > Some(0);
         (0..3)
             .all(delivers)
@@ -71,7 +72,7 @@ async fn webhooks_of_one_name_are_spread_and_the_status_shows_each_nodes_rate() 
             .ok_or_else(|| status.to_string())
     })
     .await;
-    load.stop(SOON).await;
+    load.stop(WAIT_TIMEOUT).await;
 }
 
 /// Tests that need a released binary.
@@ -79,31 +80,31 @@ mod mixed_versions {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_new_leader_spreads_the_webhooks_of_a_released_cluster_without_duplicates() {
-        let aside = tempfile::tempdir().unwrap();
-        let old = program("9aaaee1", aside.path());
-        let mut world = with_webhooks_of_one_name(Shape::three().program(&old)).await;
-        assert_eq!(owners(&world).await.len(), 1);
-        let plan = Plan {
+    async fn upgraded_leader_rebalances_without_duplicates() {
+        let scratch_dir = tempfile::tempdir().unwrap();
+        let old = unpack_binary("9aaaee1", scratch_dir.path());
+        let mut env = start_with_same_named_webhooks(ClusterOptions::three_nodes().with_program(&old)).await;
+        assert_eq!(webhooks_per_owner(&env).await.len(), 1);
+        let plan = LoadPlan {
             callers: 1,
             batch: 1,
-            ..World::plan("upgrade", &world.endpoints, usize::MAX)
+            ..TestEnv::load_plan("upgrade", &env.endpoints, usize::MAX)
         };
-        let load = Load::start(world.cluster.apis(), plan);
+        let load = LoadGenerator::start(env.cluster.apis(), plan);
 
         for node in [1, 2, 3] {
-            upgrade(&mut world, node).await;
+            upgrade_node(&mut env, node).await;
         }
 
-        becomes_spread(&world).await;
-        let acknowledged = load.stop(SOON).await;
-        let audit = world.audit(&world.api(), &acknowledged).await;
+        wait_until_balanced(&env).await;
+        let acknowledged = load.stop(WAIT_TIMEOUT).await;
+        let audit = env.audit_deliveries(&env.api(), &acknowledged).await;
         audit.assert_clean();
         assert_eq!((audit.delivered, audit.duplicates), (acknowledged.len(), 0));
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_node_of_the_release_stores_the_same_rows() {
+    async fn released_binary_stores_identical_rows() {
         assert_same_rows("9aaaee1").await;
     }
 
@@ -113,24 +114,27 @@ mod mixed_versions {
     }
 
     async fn assert_same_rows(release: &str) {
-        let aside = tempfile::tempdir().unwrap();
-        let old = program(release, aside.path());
-        let mut world = with_webhooks_of_one_name(Shape::three().program(&old)).await;
-        world.webhook("flaky", "webhook", Behaviour::first(1, 503)).await;
+        let scratch_dir = tempfile::tempdir().unwrap();
+        let old = unpack_binary(release, scratch_dir.path());
+        let mut env = start_with_same_named_webhooks(ClusterOptions::three_nodes().with_program(&old)).await;
+        env.create_webhook("flaky", "webhook", ResponseScript::fail_first(1, 503))
+            .await;
         for node in [1, 2] {
-            upgrade(&mut world, node).await;
+            upgrade_node(&mut env, node).await;
         }
-        let plan = Plan {
+        let plan = LoadPlan {
             callers: 2,
-            ..World::plan("mixed", &world.endpoints, 1000)
+            ..TestEnv::load_plan("mixed", &env.endpoints, 1000)
         };
 
-        let load = Load::start(world.cluster.apis(), plan);
-        load.reaches(1000, SOON).await;
-        let acknowledged = load.stop(SOON).await;
+        let load = LoadGenerator::start(env.cluster.apis(), plan);
+        load.wait_for_acknowledged(1000, WAIT_TIMEOUT).await;
+        let acknowledged = load.stop(WAIT_TIMEOUT).await;
 
-        world.audit(&world.api(), &acknowledged).await.assert_clean();
-        world.comes_to_rest().await;
-        same_state_everywhere(&mut world.cluster).await;
+        env.audit_deliveries(&env.api(), &acknowledged)
+            .await
+            .assert_clean();
+        env.wait_until_idle().await;
+        assert_replicas_identical(&mut env.cluster).await;
     }
 }

@@ -2,17 +2,17 @@
 
 use serde_json::Value;
 
-use crate::terminal::{Terminal, has};
-use crate::world::World;
+use crate::terminal::{CliTerminal, assert_contains};
+use crate::test_env::TestEnv;
 
 const BRIEF: &str = "pushrail bench --json --time 300ms --callers 2 --batch 7 --backlog 30 --dir .";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_mode_measures_a_running_cluster_and_removes_its_tenant() {
-    let mut world = World::three().await;
-    let terminal = Terminal::of(&mut world);
+async fn every_bench_mode_runs_and_removes_its_tenant() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let terminal = CliTerminal::new(&mut env);
 
-    let report = terminal.runs(&format!("{BRIEF} --destinations 2 --filters --idempotency-keys"));
+    let report = terminal.run_ok(&format!("{BRIEF} --destinations 2 --filters --idempotency-keys"));
 
     let report: Value = serde_json::from_str(&report).unwrap();
     let modes = report["modes"].as_array().unwrap();
@@ -28,7 +28,7 @@ async fn every_mode_measures_a_running_cluster_and_removes_its_tenant() {
     // The cluster also counts events that the report leaves out. Each of the 6 modes first publishes one event to each
     // of the 2 destinations, and the mode `drain` publishes a backlog of 30.
     let all = counts("published").iter().sum::<u64>() + 6 * 2 + 30;
-    let (_, metrics) = harness::http::get(world.cluster.node(1).http_address(), "/metrics")
+    let (_, metrics) = harness::http::get(env.cluster.node(1).http_address(), "/metrics")
         .await
         .unwrap();
     let acknowledged = metrics
@@ -37,31 +37,32 @@ async fn every_mode_measures_a_running_cluster_and_removes_its_tenant() {
     let acknowledged = acknowledged.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap());
     assert_eq!(acknowledged.sum::<u64>(), all);
     assert_eq!(
-        terminal.runs("pushrail tenants list -o name --consistency linearizable"),
+        terminal.run_ok("pushrail tenants list -o name --consistency linearizable"),
         ""
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_receiver_serves_more_webhooks_than_it_has_file_descriptors() {
-    let mut world = World::three().await;
-    let terminal = Terminal::of(&mut world);
+async fn bench_serves_more_webhooks_than_fd_limit() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let terminal = CliTerminal::new(&mut env);
 
-    let report = terminal.runs(&format!("prlimit --nofile=180 {BRIEF} drain --destinations 200"));
+    let report = terminal.run_ok(&format!("prlimit --nofile=180 {BRIEF} drain --destinations 200"));
 
     let report: Value = serde_json::from_str(&report).unwrap();
     assert_eq!(report["modes"][0]["delivered"], 30, "{report}");
 }
 
 #[test]
-fn fresh_nodes_are_measured_with_cpu_and_memory_and_removed() {
+fn bench_reports_cpu_and_memory_of_own_nodes() {
     let home = tempfile::tempdir().unwrap();
-    let terminal = Terminal::without_cluster(home.path());
+    let terminal = CliTerminal::without_cluster(home.path());
 
-    let report: Value = serde_json::from_str(&terminal.runs(&format!("{BRIEF} latency --nodes 3"))).unwrap();
-    let failure = terminal.fails(&format!("{BRIEF} --nodes 1 --program false"));
+    let report: Value =
+        serde_json::from_str(&terminal.run_ok(&format!("{BRIEF} latency --nodes 3"))).unwrap();
+    let failure = terminal.run_failing(&format!("{BRIEF} --nodes 1 --program false"));
 
-    for figure in [
+    for metric in [
         "/modes/0/cpu_ms_per_event",
         "/modes/0/node_memory_bytes",
         "/modes/0/received_ms/p99",
@@ -69,20 +70,20 @@ fn fresh_nodes_are_measured_with_cpu_and_memory_and_removed() {
         "/machine/http_requests_per_second",
     ] {
         assert!(
-            report.pointer(figure).and_then(Value::as_f64) > Some(0.0),
-            "{figure}: {report}"
+            report.pointer(metric).and_then(Value::as_f64) > Some(0.0),
+            "{metric}: {report}"
         );
     }
-    has(&failure, "cannot start node 1");
-    assert_eq!(terminal.runs("ls"), "");
+    assert_contains(&failure, "cannot start node 1");
+    assert_eq!(terminal.run_ok("ls"), "");
 }
 
 #[test]
-fn many_tenants_are_measured_over_tls_without_waiting_for_those_that_fail_or_hang() {
+fn tls_bench_does_not_wait_for_failing_tenants() {
     let home = tempfile::tempdir().unwrap();
-    let terminal = Terminal::without_cluster(home.path());
+    let terminal = CliTerminal::without_cluster(home.path());
 
-    let report = terminal.runs(&format!(
+    let report = terminal.run_ok(&format!(
         "{BRIEF} drain --nodes 1 --many-tenants --tenants 8 --tls-receiver --backlog 200"
     ));
 

@@ -1,17 +1,17 @@
 //! The change log records every change with its author, address, and old and new values, but no secrets.
 
 use harness::api_client::{ApiClient, event, linearizable};
-use harness::behaviour::Behaviour;
 use harness::eventually::eventually;
-use harness::receiver::Signature;
+use harness::receiver::SignatureCheck;
+use harness::response_script::ResponseScript;
 use pushrail_api::v1::{self, ChangeFact};
 use tonic::Request;
 
-use crate::credentials::secret_of;
-use crate::world::{SOON, World};
+use crate::credentials::parse_secret;
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 /// Adds the caller's name to a request.
-fn by<T>(name: &str, request: T) -> Request<T> {
+fn with_actor<T>(name: &str, request: T) -> Request<T> {
     let mut request = Request::new(request);
     request
         .metadata_mut()
@@ -19,7 +19,7 @@ fn by<T>(name: &str, request: T) -> Request<T> {
     request
 }
 
-async fn list(api: &ApiClient, request: v1::ListChangesRequest) -> Vec<v1::Change> {
+async fn list_changes(api: &ApiClient, request: v1::ListChangesRequest) -> Vec<v1::Change> {
     let mut found = Vec::new();
     let mut page_token = String::new();
     loop {
@@ -44,15 +44,16 @@ async fn list(api: &ApiClient, request: v1::ListChangesRequest) -> Vec<v1::Chang
     }
 }
 
-fn facts(changes: &[v1::Change]) -> Vec<ChangeFact> {
+fn change_facts(changes: &[v1::Change]) -> Vec<ChangeFact> {
     changes.iter().map(v1::Change::fact).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_change_says_who_made_it_and_what_it_was_before() {
-    let mut world = World::three().await;
-    world.webhook("acme", "orders", Behaviour::first(1, 400)).await;
-    let (ann, bob) = (world.cluster.api(1), world.cluster.api(2));
+async fn changes_record_actor_and_previous_values() {
+    let mut env = TestEnv::start_three_nodes().await;
+    env.create_webhook("acme", "orders", ResponseScript::fail_first(1, 400))
+        .await;
+    let (ann, bob) = (env.cluster.api(1), env.cluster.api(2));
     let id = || ("acme".to_owned(), "orders".to_owned());
     let (tenant, destination) = id();
     let update = v1::UpdateDestinationRequest {
@@ -62,22 +63,31 @@ async fn every_change_says_who_made_it_and_what_it_was_before() {
         concurrency: Some(3),
         ..v1::UpdateDestinationRequest::default()
     };
-    ann.destinations().update(by("ann", update)).await.unwrap();
+    ann.destinations()
+        .update(with_actor("ann", update))
+        .await
+        .unwrap();
     let (tenant, destination) = id();
     let pause = v1::PauseDestinationRequest {
         tenant,
         destination,
         request_id: "p1".to_owned(),
     };
-    bob.destinations().pause(by("bob", pause.clone())).await.unwrap();
-    bob.destinations().pause(by("bob", pause)).await.unwrap();
+    bob.destinations()
+        .pause(with_actor("bob", pause.clone()))
+        .await
+        .unwrap();
+    bob.destinations().pause(with_actor("bob", pause)).await.unwrap();
     let (tenant, destination) = id();
     let resume = v1::ResumeDestinationRequest {
         tenant,
         destination,
         request_id: "p2".to_owned(),
     };
-    bob.destinations().resume(by("bob", resume)).await.unwrap();
+    bob.destinations()
+        .resume(with_actor("bob", resume))
+        .await
+        .unwrap();
     let (tenant, destination) = id();
     let rotate = v1::RotateCredentialRequest {
         tenant,
@@ -86,29 +96,32 @@ async fn every_change_says_who_made_it_and_what_it_was_before() {
     };
     let rotated = ann
         .destinations()
-        .rotate_credential(by("ann", rotate))
+        .rotate_credential(with_actor("ann", rotate))
         .await
         .unwrap();
     let secret = rotated.into_inner().credential;
-    replay_a_dead_letter(&ann).await;
+    create_and_replay_dead_letter(&ann).await;
     let (tenant, destination) = id();
     let delete = v1::DeleteDestinationRequest {
         tenant,
         destination,
         ..v1::DeleteDestinationRequest::default()
     };
-    bob.destinations().delete(by("bob", delete)).await.unwrap();
-    eventually("the removal is through", SOON, || async {
-        let changes = list(&ann, of_acme()).await;
-        let through = facts(&changes).contains(&ChangeFact::DeliveriesCancelled);
+    bob.destinations()
+        .delete(with_actor("bob", delete))
+        .await
+        .unwrap();
+    eventually("the removal is through", WAIT_TIMEOUT, || async {
+        let changes = list_changes(&ann, acme_changes_request()).await;
+        let through = change_facts(&changes).contains(&ChangeFact::DeliveriesCancelled);
         through.then_some(()).ok_or("not yet".to_owned())
     })
     .await;
 
-    let changes = list(&bob, of_acme()).await;
+    let changes = list_changes(&bob, acme_changes_request()).await;
 
     assert_eq!(
-        facts(&changes),
+        change_facts(&changes),
         [
             ChangeFact::TenantCreated,
             ChangeFact::DestinationCreated,
@@ -155,40 +168,43 @@ async fn every_change_says_who_made_it_and_what_it_was_before() {
 }
 
 /// Creates a dead letter and replays it.
-async fn replay_a_dead_letter(api: &ApiClient) {
+async fn create_and_replay_dead_letter(api: &ApiClient) {
     api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
-    let letter = eventually("it is dead", SOON, || async {
-        let letters = api.dead_letters_of("acme", "orders").await;
-        let mut letters = letters.map_err(|status| status.to_string())?;
-        letters.pop().ok_or("not dead yet".to_owned())
+    let dead_letter = eventually("it is dead", WAIT_TIMEOUT, || async {
+        let dead_letters = api.list_dead_letters("acme", "orders").await;
+        let mut dead_letters = dead_letters.map_err(|status| status.to_string())?;
+        dead_letters.pop().ok_or("not dead yet".to_owned())
     })
     .await;
     let replay = v1::ReplayDeadLettersRequest {
         tenant: "acme".to_owned(),
-        deliveries: vec![letter.delivery],
+        deliveries: vec![dead_letter.delivery],
         request_id: "again".to_owned(),
         retransform: false,
         refilter: false,
     };
-    api.dead_letters().replay(by("ann", replay)).await.unwrap();
+    api.dead_letters()
+        .replay(with_actor("ann", replay))
+        .await
+        .unwrap();
 }
 
 /// Waits for this many dead letters and returns them.
-async fn dead(api: &ApiClient, count: usize) -> Vec<v1::DeadLetter> {
-    eventually("they are dead", SOON, || async {
-        let letters = api.dead_letters_of("acme", "orders").await;
-        let letters = letters.map_err(|status| status.to_string())?;
-        if letters.len() == count {
-            Ok(letters)
+async fn wait_for_dead_letters(api: &ApiClient, count: usize) -> Vec<v1::DeadLetter> {
+    eventually("they are dead", WAIT_TIMEOUT, || async {
+        let dead_letters = api.list_dead_letters("acme", "orders").await;
+        let dead_letters = dead_letters.map_err(|status| status.to_string())?;
+        if dead_letters.len() == count {
+            Ok(dead_letters)
         } else {
-            Err(format!("{} are", letters.len()))
+            Err(format!("{} are", dead_letters.len()))
         }
     })
     .await
 }
 
-async fn job_ends(api: &ApiClient, job: &str) {
-    eventually("the job ends", SOON, || async {
+async fn wait_for_job(api: &ApiClient, job: &str) {
+    eventually("the job ends", WAIT_TIMEOUT, || async {
         let job = api.job("acme", job).await.map_err(|status| status.to_string())?;
         let ended = job.state() != v1::DeadLetterJobState::Running;
         ended.then_some(()).ok_or_else(|| format!("{job:?}"))
@@ -196,7 +212,7 @@ async fn job_ends(api: &ApiClient, job: &str) {
     .await;
 }
 
-fn job_of(kind: v1::DeadLetterJobKind) -> v1::StartDeadLetterJobRequest {
+fn job_request(kind: v1::DeadLetterJobKind) -> v1::StartDeadLetterJobRequest {
     v1::StartDeadLetterJobRequest {
         tenant: "acme".to_owned(),
         kind: i32::from(kind),
@@ -206,47 +222,57 @@ fn job_of(kind: v1::DeadLetterJobKind) -> v1::StartDeadLetterJobRequest {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_becomes_of_dead_letters_is_on_record_with_who_did_it_and_how_many() {
-    let mut world = World::three().await;
-    world.webhook("acme", "orders", Behaviour::always(400)).await;
-    world.webhook("acme", "others", Behaviour::default()).await;
-    let (ann, bob) = (world.cluster.api(1), world.cluster.api(2));
+async fn dead_letter_actions_record_actor_and_count() {
+    let mut env = TestEnv::start_three_nodes().await;
+    env.create_webhook("acme", "orders", ResponseScript::always(400))
+        .await;
+    env.create_webhook("acme", "others", ResponseScript::default())
+        .await;
+    let (ann, bob) = (env.cluster.api(1), env.cluster.api(2));
     for _ in 0..4 {
         ann.publish(event("acme", "orders.paid", "{}")).await.unwrap();
     }
-    let letters = dead(&ann, 4).await;
+    let dead_letters = wait_for_dead_letters(&ann, 4).await;
 
     let discard = v1::DiscardDeadLettersRequest {
         tenant: "acme".to_owned(),
-        deliveries: vec![letters[0].delivery.clone()],
+        deliveries: vec![dead_letters[0].delivery.clone()],
         request_id: "give-up".to_owned(),
     };
     // The second call finds the dead letter already discarded, and records no change.
     for _ in 0..2 {
         ann.dead_letters()
-            .discard(by("ann", discard.clone()))
+            .discard(with_actor("ann", discard.clone()))
             .await
             .unwrap();
     }
-    let wish = job_of(v1::DeadLetterJobKind::Discard);
-    let job = bob.dead_letters().start_job(by("bob", wish)).await.unwrap();
+    let start_request = job_request(v1::DeadLetterJobKind::Discard);
+    let job = bob
+        .dead_letters()
+        .start_job(with_actor("bob", start_request))
+        .await
+        .unwrap();
     let job = job.into_inner().job.unwrap().job;
-    job_ends(&ann, &job).await;
+    wait_for_job(&ann, &job).await;
     ann.publish(event("acme", "orders.paid", "{}")).await.unwrap();
-    dead(&ann, 1).await;
+    wait_for_dead_letters(&ann, 1).await;
     ann.pause("acme", "orders").await.unwrap();
-    let wish = job_of(v1::DeadLetterJobKind::Replay);
-    let replay = ann.dead_letters().start_job(by("ann", wish)).await.unwrap();
+    let start_request = job_request(v1::DeadLetterJobKind::Replay);
+    let replay = ann
+        .dead_letters()
+        .start_job(with_actor("ann", start_request))
+        .await
+        .unwrap();
     let replay = replay.into_inner().job.unwrap().job;
-    job_ends(&ann, &replay).await;
+    wait_for_job(&ann, &replay).await;
 
     let request = v1::ListChangesRequest {
         destination: "orders".to_owned(),
-        ..of_acme()
+        ..acme_changes_request()
     };
-    let changes = list(&bob, request).await;
+    let changes = list_changes(&bob, request).await;
 
-    let told: Vec<(ChangeFact, &str, u64)> = changes
+    let recorded: Vec<(ChangeFact, &str, u64)> = changes
         .iter()
         .map(|change| {
             let name = change.actor.as_ref().unwrap().name.as_str();
@@ -254,7 +280,7 @@ async fn what_becomes_of_dead_letters_is_on_record_with_who_did_it_and_how_many(
         })
         .collect();
     assert_eq!(
-        told,
+        recorded,
         [
             (ChangeFact::DestinationCreated, "", 0),
             (ChangeFact::DeadLettersDiscarded, "ann", 1),
@@ -265,7 +291,7 @@ async fn what_becomes_of_dead_letters_is_on_record_with_who_did_it_and_how_many(
             (ChangeFact::JobDone, "ann", 1),
         ]
     );
-    assert_eq!(changes[1].deliveries, [letters[0].delivery.as_str()]);
+    assert_eq!(changes[1].deliveries, [dead_letters[0].delivery.as_str()]);
     assert_eq!(changes[1].request.len(), 16, "{:?}", changes[1]);
     assert_ne!(changes[1].request, changes[0].request);
     assert_eq!([&changes[2].job, &changes[3].job], [&job, &job]);
@@ -282,10 +308,12 @@ async fn what_becomes_of_dead_letters_is_on_record_with_who_did_it_and_how_many(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn acknowledged_settings_and_their_record_outlive_the_death_of_all_nodes() {
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "orders", Behaviour::default()).await;
-    let api = world.api();
+async fn settings_and_change_log_survive_full_crash() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    let api = env.api();
     let (tenant, destination) = (hook.tenant.clone(), hook.destination.clone());
     let update = v1::UpdateDestinationRequest {
         tenant: tenant.clone(),
@@ -294,44 +322,53 @@ async fn acknowledged_settings_and_their_record_outlive_the_death_of_all_nodes()
         concurrency: Some(3),
         ..v1::UpdateDestinationRequest::default()
     };
-    api.destinations().update(by("ann", update)).await.unwrap();
+    api.destinations()
+        .update(with_actor("ann", update))
+        .await
+        .unwrap();
     let rotate = v1::RotateCredentialRequest {
         tenant: tenant.clone(),
         destination,
         ..v1::RotateCredentialRequest::default()
     };
-    let rotated = api.destinations().rotate_credential(by("bob", rotate)).await;
-    let secret = secret_of(&rotated.unwrap().into_inner().credential);
+    let rotated = api
+        .destinations()
+        .rotate_credential(with_actor("bob", rotate))
+        .await;
+    let secret = parse_secret(&rotated.unwrap().into_inner().credential);
     let keep = v1::UpdateTenantRequest {
         tenant,
-        version: version_of_acme(&api).await,
+        version: acme_tenant_version(&api).await,
         description: Some("ours".to_owned()),
         ..v1::UpdateTenantRequest::default()
     };
-    api.tenants().update(by("eve", keep)).await.unwrap();
-    let stood = api.destination("acme", "orders").await.unwrap();
-    let told = list(&api, of_acme()).await;
+    api.tenants().update(with_actor("eve", keep)).await.unwrap();
+    let before_crash = api.destination("acme", "orders").await.unwrap();
+    let recorded = list_changes(&api, acme_changes_request()).await;
 
-    world.cluster.kill_all();
-    for id in world.cluster.ids() {
-        world.cluster.restart(id);
+    env.cluster.kill_all();
+    for id in env.cluster.ids() {
+        env.cluster.restart(id);
     }
-    world.cluster.ready().await;
+    env.cluster.wait_until_ready().await;
 
-    for api in world.cluster.apis() {
-        let stands = api.destination("acme", "orders").await.unwrap();
-        assert_eq!((stands.version, stands.concurrency), (stood.version, 3));
-        assert_eq!(list(&api, of_acme()).await, told);
+    for api in env.cluster.apis() {
+        let after_crash = api.destination("acme", "orders").await.unwrap();
+        assert_eq!(
+            (after_crash.version, after_crash.concurrency),
+            (before_crash.version, 3)
+        );
+        assert_eq!(list_changes(&api, acme_changes_request()).await, recorded);
     }
-    world.receiver.check(&hook.path, &secret);
-    let api = world.api();
+    env.receiver.verify_signatures(&hook.path, &secret);
+    let api = env.api();
     api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
-    world.arrived(&hook, 1).await;
-    let requests = world.receiver.requests_to(&hook.path);
-    assert_eq!(requests[0].signature, Signature::Valid);
+    env.wait_for_events(&hook, 1).await;
+    let requests = env.receiver.requests_to(&hook.path);
+    assert_eq!(requests[0].signature, SignatureCheck::Valid);
 }
 
-async fn version_of_acme(api: &ApiClient) -> u64 {
+async fn acme_tenant_version(api: &ApiClient) -> u64 {
     let request = v1::GetTenantRequest {
         tenant: "acme".to_owned(),
         consistency: Some(linearizable()),
@@ -340,7 +377,7 @@ async fn version_of_acme(api: &ApiClient) -> u64 {
     found.tenant.unwrap().version
 }
 
-fn of_acme() -> v1::ListChangesRequest {
+fn acme_changes_request() -> v1::ListChangesRequest {
     v1::ListChangesRequest {
         tenant: "acme".to_owned(),
         ..v1::ListChangesRequest::default()
@@ -348,17 +385,17 @@ fn of_acme() -> v1::ListChangesRequest {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn changes_are_found_by_tenant_object_actor_and_time() {
-    let world = World::three().await;
-    let api = world.api();
+async fn filters_by_tenant_object_actor_and_time() {
+    let env = TestEnv::start_three_nodes().await;
+    let api = env.api();
     for (tenant, name) in [("acme", "ann"), ("globex", "bob"), ("initech", "ann")] {
         let request = v1::CreateTenantRequest {
             tenant: tenant.to_owned(),
             ..v1::CreateTenantRequest::default()
         };
-        api.tenants().create(by(name, request)).await.unwrap();
+        api.tenants().create(with_actor(name, request)).await.unwrap();
     }
-    let all = list(&api, v1::ListChangesRequest::default()).await;
+    let all = list_changes(&api, v1::ListChangesRequest::default()).await;
     let tenants = |changes: &[v1::Change]| -> Vec<String> {
         changes.iter().map(|change| change.tenant.clone()).collect()
     };
@@ -375,25 +412,25 @@ async fn changes_are_found_by_tenant_object_actor_and_time() {
         until: all[1].at,
         ..v1::ListChangesRequest::default()
     };
-    let of_globex = v1::ListChangesRequest {
+    let for_globex = v1::ListChangesRequest {
         tenant: "globex".to_owned(),
         ..v1::ListChangesRequest::default()
     };
-    let of_route = v1::ListChangesRequest {
+    let for_route = v1::ListChangesRequest {
         route: "orders".to_owned(),
         ..v1::ListChangesRequest::default()
     };
 
     assert_eq!(tenants(&all), ["acme", "globex", "initech"]);
-    assert_eq!(tenants(&list(&api, by_ann).await), ["acme", "initech"]);
-    assert_eq!(tenants(&list(&api, since).await), ["globex", "initech"]);
-    assert_eq!(tenants(&list(&api, until).await), ["acme"]);
-    assert_eq!(tenants(&list(&api, of_globex).await), ["globex"]);
-    assert!(list(&api, of_route).await.is_empty());
-    let long = by(&"x".repeat(300), v1::CreateTenantRequest::default());
-    let refused = api.tenants().create(long).await.unwrap_err();
+    assert_eq!(tenants(&list_changes(&api, by_ann).await), ["acme", "initech"]);
+    assert_eq!(tenants(&list_changes(&api, since).await), ["globex", "initech"]);
+    assert_eq!(tenants(&list_changes(&api, until).await), ["acme"]);
+    assert_eq!(tenants(&list_changes(&api, for_globex).await), ["globex"]);
+    assert!(list_changes(&api, for_route).await.is_empty());
+    let long = with_actor(&"x".repeat(300), v1::CreateTenantRequest::default());
+    let rejected = api.tenants().create(long).await.unwrap_err();
     assert_eq!(
-        pushrail_api::failure::violations(&refused)[0].field,
+        pushrail_api::failure::violations(&rejected)[0].field,
         pushrail_api::ACTOR
     );
 }

@@ -3,38 +3,41 @@
 
 use std::collections::BTreeSet;
 
-use harness::clickhouse::{CREDENTIAL, ClickHouse};
+use harness::clickhouse::{CREDENTIAL, ClickHouseServer};
 use harness::cluster::Cluster;
 use pushrail_api::v1;
 
-use crate::rows::{attempts, destination, failed, publish, settled};
+use crate::rows::{
+    create_table_destination, list_attempts, publish_payloads, wait_for_failed_attempts,
+    wait_for_final_counts,
+};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn events_arrive_together_each_once_also_where_the_server_was_away() {
-    let mut server = ClickHouse::start().await;
+async fn inserts_batches_once_despite_server_outage() {
+    let mut server = ClickHouseServer::start().await;
     server
-        .ask(
+        .query(
             "CREATE TABLE events (event_id String, event_type String, accepted_at String, payload String) \
              ENGINE = ReplacingMergeTree ORDER BY event_id",
         )
         .await;
-    let cluster = Cluster::three().await;
+    let cluster = Cluster::start_three_nodes().await;
     let api = cluster.api(1);
     let settings = format!(r#"{{"url":"{}","table":"events"}}"#, server.url());
-    destination(&api, "clickhouse", settings, CREDENTIAL).await;
+    create_table_destination(&api, "clickhouse", settings, CREDENTIAL).await;
 
-    let mut published = publish(
+    let mut published = publish_payloads(
         &api,
         (0..300).map(|number| format!(r#"{{"text":"ä \\n","number":{number}}}"#)),
     )
     .await;
-    assert_eq!(settled(&api).await, (300, 0));
-    let together = attempts(&api).await;
-    server.down();
-    published.extend(publish(&api, (0..100).map(|number| format!("again {number}"))).await);
-    failed(&api, 100).await;
-    server.up().await;
-    assert_eq!(settled(&api).await, (400, 0));
+    assert_eq!(wait_for_final_counts(&api).await, (300, 0));
+    let together = list_attempts(&api).await;
+    server.kill();
+    published.extend(publish_payloads(&api, (0..100).map(|number| format!("again {number}"))).await);
+    wait_for_failed_attempts(&api, 100).await;
+    server.restart().await;
+    assert_eq!(wait_for_final_counts(&api).await, (400, 0));
 
     let exchanges: BTreeSet<&str> = together
         .iter()
@@ -45,32 +48,32 @@ async fn events_arrive_together_each_once_also_where_the_server_was_away() {
         "300 events were published at once: {exchanges:?}"
     );
     let ids: BTreeSet<String> = server
-        .ask("SELECT event_id FROM events FINAL")
+        .query("SELECT event_id FROM events FINAL")
         .await
         .lines()
         .map(str::to_owned)
         .collect();
     assert_eq!(ids, published.iter().cloned().collect());
     let payload = server
-        .ask("SELECT payload FROM events FINAL WHERE payload LIKE '%:7}' FORMAT TSVRaw")
+        .query("SELECT payload FROM events FINAL WHERE payload LIKE '%:7}' FORMAT TSVRaw")
         .await;
     assert_eq!(payload, r#"{"text":"ä \\n","number":7}"#);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_event_that_the_table_refuses_takes_no_other_with_it() {
-    let server = ClickHouse::start().await;
+async fn rejected_row_does_not_fail_its_batch() {
+    let server = ClickHouseServer::start().await;
     server
-        .ask("CREATE TABLE amounts (id String, amount UInt32, at DateTime) ENGINE = ReplacingMergeTree ORDER BY id")
+        .query("CREATE TABLE amounts (id String, amount UInt32, at DateTime) ENGINE = ReplacingMergeTree ORDER BY id")
         .await;
-    let cluster = Cluster::three().await;
+    let cluster = Cluster::start_three_nodes().await;
     let api = cluster.api(1);
     let columns = r#"{"id":"id","amount":"payload","at":"accepted"}"#;
     let settings = format!(
         r#"{{"url":"{}","table":"amounts","columns":{columns},"batch":{{"events":"100","wait":"2s"}}}}"#,
         server.url()
     );
-    destination(&api, "clickhouse", settings, CREDENTIAL).await;
+    create_table_destination(&api, "clickhouse", settings, CREDENTIAL).await;
 
     let payloads = (0..100).map(|number| {
         if number == 42 {
@@ -79,21 +82,21 @@ async fn an_event_that_the_table_refuses_takes_no_other_with_it() {
             number.to_string()
         }
     });
-    let published = publish(&api, payloads).await;
+    let published = publish_payloads(&api, payloads).await;
 
-    assert_eq!(settled(&api).await, (99, 1));
+    assert_eq!(wait_for_final_counts(&api).await, (99, 1));
     assert_eq!(
         server
-            .ask("SELECT count(), sum(amount) FROM amounts FINAL WHERE at > now() - 600")
+            .query("SELECT count(), sum(amount) FROM amounts FINAL WHERE at > now() - 600")
             .await,
         "99\t4908"
     );
-    let dead = api.dead_letters_of("acme", "rows").await.unwrap();
+    let dead = api.list_dead_letters("acme", "rows").await.unwrap();
     assert_eq!(
         (dead[0].event.as_str(), dead[0].cause()),
         (published[42].as_str(), v1::Cause::Rejected)
     );
-    let attempts = attempts(&api).await;
+    let attempts = list_attempts(&api).await;
     assert_eq!(
         attempts.len(),
         100,

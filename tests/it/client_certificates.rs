@@ -2,20 +2,20 @@
 
 use std::process::Command;
 
-use harness::behaviour::Behaviour;
-use harness::cluster::Shape;
+use harness::cluster::ClusterOptions;
+use harness::response_script::ResponseScript;
 use serde_json::{Value, json};
 
-use crate::browser::Browser;
-use crate::tidy::root;
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
+use crate::tidy::repo_root;
+use crate::web_client::WebClient;
 
 const KEY: &str = include_str!("../../adapters/tests/keys/rsa.pem");
 const URL: &str = "https://127.0.0.1:1/";
 
 /// Returns a credential with a new certificate that expires in `days` days.
-fn credential(days: u32) -> Value {
-    let made = Command::new("openssl")
+fn credential_expiring_in(days: u32) -> Value {
+    let generated = Command::new("openssl")
         .args([
             "req",
             "-x509",
@@ -25,53 +25,55 @@ fn credential(days: u32) -> Value {
             &days.to_string(),
             "-key",
         ])
-        .arg(root().join("adapters/tests/keys/rsa.pem"))
+        .arg(repo_root().join("adapters/tests/keys/rsa.pem"))
         .output()
         .unwrap();
-    assert!(made.status.success(), "{made:?}");
-    json!({ "client_certificate": String::from_utf8(made.stdout).unwrap(), "client_key": KEY })
+    assert!(generated.status.success(), "{generated:?}");
+    json!({ "client_certificate": String::from_utf8(generated.stdout).unwrap(), "client_key": KEY })
 }
 
 /// Creates a webhook without a route, and returns when its certificate expires.
-async fn create(api: &Browser, id: &str, days: u32) -> Value {
-    let request = json!({ "destination": id, "kind": "webhook", "settings": { "url": URL }, "credential": credential(days) });
-    let mut created = api.ok("POST tenants/acme/destinations", request).await;
+async fn create_webhook(api: &WebClient, id: &str, days: u32) -> Value {
+    let request = json!({ "destination": id, "kind": "webhook", "settings": { "url": URL }, "credential": credential_expiring_in(days) });
+    let mut created = api.call_api_ok("POST tenants/acme/destinations", request).await;
     assert!(!created.to_string().contains("PRIVATE KEY"));
     created["destination"]["client_certificate_expires"].take()
 }
 
-async fn rotate(api: &Browser, id: &str, credential: Value) -> Value {
+async fn rotate_credential(api: &WebClient, id: &str, credential: Value) -> Value {
     let call = format!("POST tenants/acme/destinations/{id}:rotate");
-    let mut rotated = api.ok(&call, json!({ "credential": credential })).await;
+    let mut rotated = api.call_api_ok(&call, json!({ "credential": credential })).await;
     rotated["destination"]["client_certificate_expires"].take()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_certificate_that_expires_within_14_days_gets_one_notice_under_two_leaders() {
-    let mut world = World::three().await;
-    let desk = world.webhook("acme", "desk", Behaviour::default()).await;
+async fn expiry_notice_is_sent_once_across_failover() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let desk = env
+        .create_webhook("acme", "desk", ResponseScript::default())
+        .await;
     let pattern = "pushrail.destination.certificate_expiring";
-    world.api().create_route("acme", pattern, "desk").await.unwrap();
-    let leader = world.cluster.leader().await;
-    let ids = world.cluster.ids();
+    env.api().create_route("acme", pattern, "desk").await.unwrap();
+    let leader = env.cluster.leader().await;
+    let ids = env.cluster.ids();
     let follower = ids.iter().position(|id| *id != leader).unwrap();
-    let api = Browser::new(world.cluster.http_addresses()[follower], "");
+    let api = WebClient::new(env.cluster.http_addresses()[follower], "");
 
-    create(&api, "later", 15).await;
-    let first = create(&api, "soon", 13).await;
-    world.arrived(&desk, 1).await;
+    create_webhook(&api, "later", 15).await;
+    let first = create_webhook(&api, "soon", 13).await;
+    env.wait_for_events(&desk, 1).await;
     // Wait until the notice's delivery is recorded. It would be sent again if the leader died before that.
-    harness::audit::settled(&world.api(), std::slice::from_ref(&desk), SOON)
+    harness::audit::wait_until_drained(&env.api(), std::slice::from_ref(&desk), WAIT_TIMEOUT)
         .await
         .unwrap();
-    world.cluster.kill(leader);
+    env.cluster.kill(leader);
     let others: Vec<u64> = ids.into_iter().filter(|id| *id != leader).collect();
-    world.cluster.leader_among(&others).await;
-    assert_eq!(rotate(&api, "soon", json!({})).await, first);
-    let second = rotate(&api, "later", credential(14)).await;
-    world.arrived(&desk, 2).await;
+    env.cluster.leader_among(&others).await;
+    assert_eq!(rotate_credential(&api, "soon", json!({})).await, first);
+    let second = rotate_credential(&api, "later", credential_expiring_in(14)).await;
+    env.wait_for_events(&desk, 2).await;
 
-    let notices = world.receiver.requests_to(&desk.path);
+    let notices = env.receiver.requests_to(&desk.path);
     let notices = notices.iter().map(|request| {
         let notice: Value = serde_json::from_slice(&request.body).unwrap();
         json!([notice["destination"], notice["expires"]])
@@ -83,12 +85,12 @@ async fn each_certificate_that_expires_within_14_days_gets_one_notice_under_two_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_console_and_the_portal_show_the_expiry_and_ask_for_the_key_before_a_redirect() {
-    let world = World::of(Shape::three().nodes(1)).await;
-    world.api().create_tenant("acme").await.unwrap();
-    let console = Browser::new(world.cluster.http_addresses()[0], "");
-    let portal = console.portal().await;
-    let expires = create(&console, "hook", 5).await;
+async fn ui_shows_expiry_and_needs_key_for_new_url() {
+    let env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    env.api().create_tenant("acme").await.unwrap();
+    let console = WebClient::new(env.cluster.http_addresses()[0], "");
+    let portal = console.open_portal().await;
+    let expires = create_webhook(&console, "hook", 5).await;
     let day: String = expires.as_str().unwrap().chars().take(10).collect();
     let form = [
         ("version", "1"),
@@ -99,9 +101,9 @@ async fn the_console_and_the_portal_show_the_expiry_and_ask_for_the_key_before_a
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .to_vec();
 
-    for browser in [&console, &portal] {
-        let (_, page) = browser.get("destinations/hook").await;
-        let (_, rejected) = browser.post("destinations/hook/edit", &form).await;
+    for web_client in [&console, &portal] {
+        let (_, page) = web_client.get_page("destinations/hook").await;
+        let (_, rejected) = web_client.post_form("destinations/hook/edit", &form).await;
 
         assert!(
             page.contains(&format!("Expires <time datetime=\"{day}")),
@@ -110,32 +112,36 @@ async fn the_console_and_the_portal_show_the_expiry_and_ask_for_the_key_before_a
         assert!(page.contains("The client certificate expires soon"), "{page}");
         assert!(rejected.contains("Enter it again"), "{rejected}");
     }
-    for (name, value) in credential(90).as_object().unwrap() {
+    for (name, value) in credential_expiring_in(90).as_object().unwrap() {
         form.push((format!("credential.{name}"), value.as_str().unwrap().to_owned()));
     }
-    let (status, page) = portal.post("destinations/hook/edit", &form).await;
+    let (status, page) = portal.post_form("destinations/hook/edit", &form).await;
     assert_eq!(status, 303, "{page}");
-    let (_, page) = portal.get("destinations/hook").await;
+    let (_, page) = portal.get_page("destinations/hook").await;
     assert!(
         page.contains("Expires <time") && !page.contains("expires soon"),
         "{page}"
     );
     let none = json!({ "client_certificate": null, "client_key": null });
-    assert_eq!(rotate(&console, "hook", none).await, Value::Null);
+    assert_eq!(rotate_credential(&console, "hook", none).await, Value::Null);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_private_key_in_the_trusted_certificates_is_never_stored() {
-    let mut world = World::three().await;
-    world.webhook("acme", "desk", Behaviour::default()).await;
-    let api = Browser::new(world.cluster.http_addresses()[0], "");
-    let certificate = credential(30)["client_certificate"].as_str().unwrap().to_owned();
+async fn private_key_in_ca_bundle_is_never_stored() {
+    let mut env = TestEnv::start_three_nodes().await;
+    env.create_webhook("acme", "desk", ResponseScript::default())
+        .await;
+    let api = WebClient::new(env.cluster.http_addresses()[0], "");
+    let certificate = credential_expiring_in(30)["client_certificate"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     let settings = json!({ "url": URL, "ca_certificate": format!("{KEY}{certificate}{KEY}") });
 
     let request = json!({ "destination": "new", "kind": "webhook", "settings": settings });
-    let created = api.ok("POST tenants/acme/destinations", request).await;
+    let created = api.call_api_ok("POST tenants/acme/destinations", request).await;
     let updated = api
-        .ok(
+        .call_api_ok(
             "PATCH tenants/acme/destinations/desk",
             json!({ "settings": settings, "version": 1 }),
         )

@@ -4,24 +4,24 @@
 use std::time::Duration;
 
 use harness::api_client::event;
-use harness::audit::{Endpoint, settled};
-use harness::behaviour::Behaviour;
-use harness::cluster::{Shape, brief};
+use harness::audit::{WebhookEndpoint, wait_until_drained};
+use harness::cluster::{ClusterOptions, format_status};
 use harness::eventually::eventually;
-use harness::receiver::Signature;
+use harness::receiver::SignatureCheck;
+use harness::response_script::ResponseScript;
 use pushrail_api::v1;
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 const HOUR: i64 = 3600;
 const YEAR: i64 = 365 * 24 * HOUR;
-const WRONG: [i64; 4] = [HOUR, -HOUR, YEAR, -YEAR];
+const SKEWS: [i64; 4] = [HOUR, -HOUR, YEAR, -YEAR];
 
 /// Publishes an event through any node and waits for its arrival.
-async fn goes_through(world: &World, live: &Endpoint, arrived: &mut usize) {
+async fn publish_and_await_delivery(env: &TestEnv, live: &WebhookEndpoint, arrived: &mut usize) {
     let payload = format!("{{\"number\":{arrived}}}");
-    eventually("an event is accepted", SOON, || async {
-        let published = world
+    eventually("an event is accepted", WAIT_TIMEOUT, || async {
+        let published = env
             .api()
             .publish(event("acme", "live.paid", payload.clone()))
             .await;
@@ -29,85 +29,99 @@ async fn goes_through(world: &World, live: &Endpoint, arrived: &mut usize) {
     })
     .await;
     *arrived += 1;
-    world.arrived(live, *arrived).await;
+    env.wait_for_events(live, *arrived).await;
 }
 
-/// Waits until the leader knows every node's clock offset. If `all_right` is true, all clocks must be correct.
+/// Waits until the leader knows every node's clock offset. If `all_accurate` is true, all clocks must be correct.
 /// Otherwise, at least one must be wrong.
 ///
 /// The wait is needed because nodes report their time only every 300 ms. The leader could still hold an outdated report
 /// of a wrong clock. If the test then set another clock wrong, the two would appear to agree.
-async fn heard(world: &World, what: &str, all_right: bool) {
-    eventually(what, SOON, || async {
-        let status = world.api().status().await.map_err(|status| status.to_string())?;
-        let right = |member: &v1::Member| member.clock_ahead.is_some_and(|ahead| ahead.seconds.abs() < 5);
-        let told = status.members.iter().all(|member| member.clock_ahead.is_some());
-        (told && status.members.iter().all(right) == all_right)
+async fn wait_for_clock_offsets(env: &TestEnv, description: &str, all_accurate: bool) {
+    eventually(description, WAIT_TIMEOUT, || async {
+        let status = env.api().status().await.map_err(|status| status.to_string())?;
+        let is_accurate =
+            |member: &v1::Member| member.clock_ahead.is_some_and(|ahead| ahead.seconds.abs() < 5);
+        let reported = status.members.iter().all(|member| member.clock_ahead.is_some());
+        (reported && status.members.iter().all(is_accurate) == all_accurate)
             .then_some(())
-            .ok_or_else(|| brief(&status))
+            .ok_or_else(|| format_status(&status))
     })
     .await;
 }
 
-/// Sets the clocks of the nodes in `off` wrong, checks that events are still delivered, and corrects the clocks.
-async fn go_wrong(world: &mut World, live: &Endpoint, arrived: &mut usize, off: &[u64], wrong: i64) {
-    for id in off {
-        world.cluster.node(*id).wall().set(wrong);
+/// Sets the clocks of the nodes in `skewed` wrong, checks that events are still delivered, and corrects the clocks.
+async fn assert_delivers_with_skew(
+    env: &mut TestEnv,
+    live: &WebhookEndpoint,
+    arrived: &mut usize,
+    skewed: &[u64],
+    skew: i64,
+) {
+    for id in skewed {
+        env.cluster.node(*id).wall_clock().set_offset(skew);
     }
-    goes_through(world, live, arrived).await;
-    heard(world, "a clock is wrong", false).await;
+    publish_and_await_delivery(env, live, arrived).await;
+    wait_for_clock_offsets(env, "a clock is wrong", false).await;
     for _ in 0..2 {
-        goes_through(world, live, arrived).await;
+        publish_and_await_delivery(env, live, arrived).await;
     }
-    for id in off {
-        world.cluster.node(*id).wall().set(0);
+    for id in skewed {
+        env.cluster.node(*id).wall_clock().set_offset(0);
     }
-    world.cluster.ready().await;
-    heard(world, "all clocks are right", true).await;
+    env.cluster.wait_until_ready().await;
+    wait_for_clock_offsets(env, "all clocks are right", true).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clocks_an_hour_and_a_year_off_expire_nothing_early_and_freeze_nothing() {
-    let mut world = World::of(Shape::three().settable_walls()).await;
-    let live = world.webhook("acme", "live", Behaviour::always(200)).await;
+async fn clock_skew_causes_no_early_expiry_or_stall() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_fake_clocks()).await;
+    let live = env
+        .create_webhook("acme", "live", ResponseScript::always(200))
+        .await;
     // This delivery fails once and is due again in half an hour. Its retry window ends in an hour.
-    let later = world
-        .webhook_with("acme", "later", Behaviour::always(500), |webhook| {
-            webhook.waits = vec![Duration::from_secs(1800); 40];
+    let later = env
+        .create_webhook_with("acme", "later", ResponseScript::always(500), |webhook| {
+            webhook.retry_delays = vec![Duration::from_secs(1800); 40];
         })
         .await;
-    world
-        .api()
+    env.api()
         .publish(event("acme", "later.paid", "{}"))
         .await
         .unwrap();
-    world.arrived(&live, 0).await;
-    eventually("the first attempt fails", SOON, || async {
-        let count = world.receiver.count(&later.path);
+    env.wait_for_events(&live, 0).await;
+    eventually("the first attempt fails", WAIT_TIMEOUT, || async {
+        let count = env.receiver.request_count(&later.path);
         (count == 1).then_some(()).ok_or(format!("{count} attempts"))
     })
     .await;
 
     let mut arrived = 0;
-    for wrong in WRONG {
-        for id in world.cluster.ids() {
-            go_wrong(&mut world, &live, &mut arrived, &[id], wrong).await;
+    for skew in SKEWS {
+        for id in env.cluster.ids() {
+            assert_delivers_with_skew(&mut env, &live, &mut arrived, &[id], skew).await;
         }
     }
     // Receivers reject a signature whose timestamp is more than five minutes off.
-    for request in world.receiver.requests_to(&live.path) {
-        assert_eq!(request.signature, Signature::Valid);
+    for request in env.receiver.requests_to(&live.path) {
+        assert_eq!(request.signature, SignatureCheck::Valid);
     }
-    for wrong in WRONG {
-        let leader = world.cluster.leader().await;
-        let other = world.cluster.follower().await;
-        go_wrong(&mut world, &live, &mut arrived, &[leader, other], wrong).await;
+    for skew in SKEWS {
+        let leader = env.cluster.leader().await;
+        let other = env.cluster.follower().await;
+        assert_delivers_with_skew(&mut env, &live, &mut arrived, &[leader, other], skew).await;
     }
-    goes_through(&world, &live, &mut arrived).await;
+    publish_and_await_delivery(&env, &live, &mut arrived).await;
 
-    assert_eq!(world.receiver.count(&later.path), 1, "nothing was due early");
-    let dead = world.api().dead_letters_of("acme", "later").await.unwrap();
+    assert_eq!(
+        env.receiver.request_count(&later.path),
+        1,
+        "nothing was due early"
+    );
+    let dead = env.api().list_dead_letters("acme", "later").await.unwrap();
     assert!(dead.is_empty(), "nothing has expired: {dead:?}");
-    settled(&world.api(), &[live], SOON).await.unwrap();
-    world.cluster.check();
+    wait_until_drained(&env.api(), &[live], WAIT_TIMEOUT)
+        .await
+        .unwrap();
+    env.cluster.assert_no_crashes();
 }

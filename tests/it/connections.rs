@@ -11,18 +11,18 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::browser::Browser;
-use crate::guarded::{Guarded, bearer, key};
-use crate::world::SOON;
+use crate::auth_node::{AuthenticatedNode, bearer_header, create_api_key};
+use crate::test_env::WAIT_TIMEOUT;
+use crate::web_client::WebClient;
 
 /// An HTTP/2 frame.
-fn frame(kind: u8, flags: u8, stream: u8, payload: &[u8]) -> Vec<u8> {
+fn http2_frame(kind: u8, flags: u8, stream: u8, payload: &[u8]) -> Vec<u8> {
     let length = u32::try_from(payload.len()).unwrap().to_be_bytes();
     [&length[1..], &[kind, flags, 0, 0, 0, stream], payload].concat()
 }
 
 /// The HEADERS frame of stream 1, without compression.
-fn headers(ends_stream: bool, fields: &[(&str, &str)]) -> Vec<u8> {
+fn headers_frame(ends_stream: bool, fields: &[(&str, &str)]) -> Vec<u8> {
     let text = |text: &str| [&[u8::try_from(text.len()).unwrap()], text.as_bytes()].concat();
     let fields = [(":scheme", "http"), (":authority", "localhost")]
         .iter()
@@ -30,11 +30,11 @@ fn headers(ends_stream: bool, fields: &[(&str, &str)]) -> Vec<u8> {
     let block: Vec<u8> = fields
         .flat_map(|(name, value)| [vec![0], text(name), text(value)].concat())
         .collect();
-    frame(1, 4 | u8::from(ends_stream), 1, &block)
+    http2_frame(1, 4 | u8::from(ends_stream), 1, &block)
 }
 
 /// Acknowledges HTTP/2 pings until a HEADERS frame ends the stream. Returns `false` if the connection closes first.
-async fn stream_ends(mut stream: TcpStream) -> bool {
+async fn wait_for_stream_end(mut stream: TcpStream) -> bool {
     loop {
         let mut head = [0; 9];
         if stream.read_exact(&mut head).await.is_err() {
@@ -44,16 +44,16 @@ async fn stream_ends(mut stream: TcpStream) -> bool {
         stream.read_exact(&mut payload).await.unwrap();
         match head[3..5] {
             [1, flags] if flags & 1 == 1 => return true,
-            [6, 0] => drop(stream.write_all(&frame(6, 1, 0, &payload)).await),
+            [6, 0] => drop(stream.write_all(&http2_frame(6, 1, 0, &payload)).await),
             _ => {}
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stalled_connections_are_closed_while_idle_channels_and_long_polls_stay() {
-    let mut node = Guarded::start().await;
-    let addresses = node.world.cluster.node(1);
+async fn closes_stalled_but_not_idle_connections() {
+    let mut node = AuthenticatedNode::start().await;
+    let addresses = node.env.cluster.node(1);
     let ports = [
         addresses.client_address(),
         addresses.http_address(),
@@ -70,7 +70,7 @@ async fn stalled_connections_are_closed_while_idle_channels_and_long_polls_stay(
     }
     let half_body = callers::raw_request(
         "POST /v1/tenants/acme/events?type=a",
-        &bearer(&node.acme),
+        &bearer_header(&node.acme),
         100,
         b"{",
     );
@@ -83,8 +83,8 @@ async fn stalled_connections_are_closed_while_idle_channels_and_long_polls_stay(
     ];
     let half_grpc = [
         HTTP2_START,
-        &headers(false, &publish),
-        &frame(0, 0, 1, b"\0\0\0\0\x09a"),
+        &headers_frame(false, &publish),
+        &http2_frame(0, 0, 1, b"\0\0\0\0\x09a"),
     ]
     .concat();
     let half_grpc = send(0, &half_grpc).await;
@@ -92,30 +92,30 @@ async fn stalled_connections_are_closed_while_idle_channels_and_long_polls_stay(
     let get = [(":method", "GET"), (":path", "/healthz")];
     let not_reading = [
         HTTP2_START,
-        &frame(4, 0, 0, &[0, 4, 0, 0, 0, 0]),
-        &headers(true, &get),
+        &http2_frame(4, 0, 0, &[0, 4, 0, 0, 0, 0]),
+        &headers_frame(true, &get),
     ]
     .concat();
     let not_reading = send(1, &not_reading).await;
-    let browser = Browser::new(node.http, &node.acme);
-    let long_poll = browser.ok("GET tenants/acme/events?order=oldest_first&wait=30s", "");
+    let web_client = WebClient::new(node.http, &node.acme);
+    let long_poll = web_client.call_api_ok("GET tenants/acme/events?order=oldest_first&wait=30s", "");
 
     let closed = join_all(stalled.into_iter().map(|(port, mut stream, bytes)| async move {
-        let closed = timeout(SOON, tokio::io::copy(&mut stream, &mut tokio::io::sink())).await;
+        let closed = timeout(WAIT_TIMEOUT, tokio::io::copy(&mut stream, &mut tokio::io::sink())).await;
         assert!(closed.is_ok(), "port {port}: {}", bytes.escape_ascii());
     }));
     let checks = async {
         tokio::join!(
             closed,
-            timeout(SOON, callers::read_response_head(&mut half_http)),
-            timeout(SOON, stream_ends(half_grpc)),
-            timeout(SOON, stream_ends(not_reading)),
+            timeout(WAIT_TIMEOUT, callers::read_response_head(&mut half_http)),
+            timeout(WAIT_TIMEOUT, wait_for_stream_end(half_grpc)),
+            timeout(WAIT_TIMEOUT, wait_for_stream_end(not_reading)),
             long_poll,
         )
     };
     let (_, half_http, half_grpc, not_reading, long_poll) = tokio::select! {
         results = Box::pin(checks) => results,
-        _ = stream_ends(idle) => panic!("an idle channel that responds to pings was closed"),
+        _ = wait_for_stream_end(idle) => panic!("an idle channel that responds to pings was closed"),
     };
 
     assert_eq!(half_http.unwrap().unwrap().0, 408);
@@ -124,13 +124,13 @@ async fn stalled_connections_are_closed_while_idle_channels_and_long_polls_stay(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_flood_of_connections_leaves_descriptors_for_the_store_and_for_other_clients() {
-    let mut node = Guarded::start().await;
+async fn connection_flood_does_not_exhaust_fds() {
+    let mut node = AuthenticatedNode::start().await;
     let limited = Command::new("prlimit")
         .args(["--nofile=500", "--pid", &node.pid.to_string()])
         .status();
     assert!(limited.unwrap().success());
-    let addresses = node.world.cluster.node(1);
+    let addresses = node.env.cluster.node(1);
 
     for port in [
         addresses.client_address(),
@@ -144,7 +144,7 @@ async fn a_flood_of_connections_leaves_descriptors_for_the_store_and_for_other_c
             }
             // Once the node responds on one more connection, it has accepted all the earlier connections.
             let mut last = callers::connect_and_send(port, HTTP2_START).await.unwrap();
-            timeout(SOON, last.read_u8()).await.unwrap().unwrap();
+            timeout(WAIT_TIMEOUT, last.read_u8()).await.unwrap().unwrap();
             flood
         };
         let _flood = flood.await;
@@ -155,21 +155,21 @@ async fn a_flood_of_connections_leaves_descriptors_for_the_store_and_for_other_c
         assert!(open < 300, "{open} descriptors");
         node.while_publishing(async {}).await;
     }
-    eventually("the closed connections are counted", SOON, || async {
+    eventually("the closed connections are counted", WAIT_TIMEOUT, || async {
         let request = http::request(http::Method::GET, node.http, "/metrics");
-        let (_, page) = http::send(request.bearer_auth(crate::guarded::ADMIN_KEY)).await?;
+        let (_, page) = http::send(request.bearer_auth(crate::auth_node::ADMIN_KEY)).await?;
         let closed = page.split_once(r#"pushrail_connections_closed_total{kind="peer",reason="limit"} "#);
         let counted = closed.is_some_and(|(_, count)| !count.starts_with('0'));
         counted.then_some(()).ok_or(page)
     })
     .await;
-    node.world.cluster.check();
+    node.env.cluster.assert_no_crashes();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn key_and_role_are_checked_before_a_body_arrives() {
-    let mut node = Guarded::start().await;
-    let reader = key(node.http, "reader", "acme").await;
+async fn authorizes_before_reading_request_body() {
+    let mut node = AuthenticatedNode::start().await;
+    let reader = create_api_key(node.http, "reader", "acme").await;
     let origin = "origin: http://localhost\r\n";
     let form = format!("key={reader}");
     let sign_in = callers::raw_request("POST /console/sign-in", origin, form.len(), form.as_bytes());
@@ -190,8 +190,13 @@ async fn key_and_role_are_checked_before_a_body_arrives() {
         (deep_query.as_str(), "", 0, 400),
         ("POST /v1/tenants", "content-encoding: gzip\r\n", 12_000, 401),
         ("POST /v1/tenants/acme/events?type=a", "", 100, 401),
-        ("POST /v1/tenants/acme/events:batch", &bearer(&reader), 100, 403),
-        ("POST /v1/tenants", &bearer(&node.acme), 100, 403),
+        (
+            "POST /v1/tenants/acme/events:batch",
+            &bearer_header(&reader),
+            100,
+            403,
+        ),
+        ("POST /v1/tenants", &bearer_header(&node.acme), 100, 403),
         ("POST /console/sign-in", origin, 4097, 413),
         ("POST /console/t/acme/replay", origin, 100, 303),
         ("POST /console/t/acme/replay", &session, 100, 403),
@@ -201,21 +206,22 @@ async fn key_and_role_are_checked_before_a_body_arrives() {
         let request = callers::raw_request(target, headers, length, b"");
         let mut stream = callers::connect_and_send(node.http, &request).await.unwrap();
 
-        let response = timeout(SOON / 2, callers::read_response_head(&mut stream)).await;
+        let response = timeout(WAIT_TIMEOUT / 2, callers::read_response_head(&mut stream)).await;
         assert_eq!(response.expect(target).unwrap().0, expected, "{target} {headers}");
     }
     let publish = [(":method", "POST"), (":path", "/pushrail.v1.Publisher/Publish")];
-    let grpc = node.world.cluster.node(1).client_address();
-    let stream = callers::connect_and_send(grpc, &[HTTP2_START, &headers(false, &publish)].concat()).await;
+    let grpc = node.env.cluster.node(1).client_address();
+    let stream =
+        callers::connect_and_send(grpc, &[HTTP2_START, &headers_frame(false, &publish)].concat()).await;
     assert_eq!(
-        timeout(Duration::from_secs(8), stream_ends(stream.unwrap())).await,
+        timeout(Duration::from_secs(8), wait_for_stream_end(stream.unwrap())).await,
         Ok(true)
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn curl_gets_the_response_that_rejects_its_upload() {
-    let node = Guarded::start().await;
+async fn curl_receives_early_upload_rejection() {
+    let node = AuthenticatedNode::start().await;
     let upload = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(upload.path(), vec![b'0'; 4_000_000]).unwrap();
 

@@ -7,20 +7,20 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
 
-use harness::api_client::{event, incompressible};
-use harness::cluster::{Cluster, Shape};
+use harness::api_client::{event, incompressible_bytes};
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::process::pushrail_binary;
 
 /// The exit code for damaged data.
-const DAMAGE: i32 = 65;
+const CORRUPTION_EXIT_CODE: i32 = 65;
 
 /// Returns a cluster of one node that has stored some events and was then stopped.
-async fn stopped() -> Cluster {
-    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
+async fn stopped_single_node() -> Cluster {
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
     let api = cluster.api(1);
     api.create_tenant("acme").await.unwrap();
     for number in 0..50 {
-        api.publish(event("acme", "orders.paid", incompressible(number, 5000)))
+        api.publish(event("acme", "orders.paid", incompressible_bytes(number, 5000)))
             .await
             .unwrap();
     }
@@ -29,25 +29,25 @@ async fn stopped() -> Cluster {
 }
 
 /// Returns the largest file with this suffix.
-fn file(root: &Path, ending: &str) -> PathBuf {
-    let mut left = vec![root.to_path_buf()];
+fn largest_file(root: &Path, suffix: &str) -> PathBuf {
+    let mut pending = vec![root.to_path_buf()];
     let mut found = Vec::new();
-    while let Some(dir) = left.pop() {
+    while let Some(dir) = pending.pop() {
         for entry in fs::read_dir(dir).unwrap() {
             let path = entry.unwrap().path();
             if path.is_dir() {
-                left.push(path);
-            } else if path.to_string_lossy().ends_with(ending) {
+                pending.push(path);
+            } else if path.to_string_lossy().ends_with(suffix) {
                 found.push(path);
             }
         }
     }
     found.sort_by_key(|path| fs::metadata(path).unwrap().len());
-    found.pop().unwrap_or_else(|| panic!("no file {ending}"))
+    found.pop().unwrap_or_else(|| panic!("no file {suffix}"))
 }
 
 /// Runs the node until it exits. If it keeps running, `timeout` stops it and exits with 124.
-fn run(cluster: &mut Cluster) -> Output {
+fn run_until_exit(cluster: &mut Cluster) -> Output {
     let args = cluster.node(1).args();
     Command::new("timeout")
         .arg("60")
@@ -58,10 +58,10 @@ fn run(cluster: &mut Cluster) -> Output {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_on_damaged_data_names_the_file_and_ends() {
-    let mut cluster = stopped().await;
+async fn node_exits_and_names_corrupt_file() {
+    let mut cluster = stopped_single_node().await;
     let data = cluster.node(1).data_dir();
-    for ending in [
+    for suffix in [
         "identity",
         "watermark",
         "seals",
@@ -70,47 +70,55 @@ async fn a_node_on_damaged_data_names_the_file_and_ends() {
         ".sst",
         ".blob",
     ] {
-        let path = file(&data, ending);
-        let whole = fs::read(&path).unwrap();
+        let path = largest_file(&data, suffix);
+        let original = fs::read(&path).unwrap();
         // Flip a bit a quarter of the way into the file. That position holds data both in a RocksDB table file and in a
         // Raft log file.
-        let mut flipped = whole.clone();
-        flipped[whole.len() / 4] ^= 0x10;
-        for damaged in [&flipped[..], &whole[..whole.len() / 2]] {
+        let mut flipped = original.clone();
+        flipped[original.len() / 4] ^= 0x10;
+        for damaged in [&flipped[..], &original[..original.len() / 2]] {
             fs::write(&path, damaged).unwrap();
 
-            let output = run(&mut cluster);
+            let output = run_until_exit(&mut cluster);
 
-            let said = String::from_utf8_lossy(&output.stderr) + String::from_utf8_lossy(&output.stdout);
+            let printed = String::from_utf8_lossy(&output.stderr) + String::from_utf8_lossy(&output.stdout);
             let name = path.file_name().unwrap().to_string_lossy();
-            assert_eq!(output.status.code(), Some(DAMAGE), "{ending}: {said}");
-            assert!(said.contains(&*name), "{name} is not named: {said}");
+            assert_eq!(
+                output.status.code(),
+                Some(CORRUPTION_EXIT_CODE),
+                "{suffix}: {printed}"
+            );
+            assert!(printed.contains(&*name), "{name} is not named: {printed}");
             assert!(
-                said.contains("start the node with an empty one"),
-                "{ending}: {said}"
+                printed.contains("start the node with an empty one"),
+                "{suffix}: {printed}"
             );
         }
-        fs::write(&path, whole).unwrap();
+        fs::write(&path, original).unwrap();
     }
     let identity = data.join("identity");
-    let whole = fs::read(&identity).unwrap();
+    let original = fs::read(&identity).unwrap();
     fs::remove_file(&identity).unwrap();
-    let output = run(&mut cluster);
-    fs::write(&identity, whole).unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(DAMAGE), "no identity: {said}");
-    assert!(said.contains("its file `identity` is missing"), "{said}");
+    let output = run_until_exit(&mut cluster);
+    fs::write(&identity, original).unwrap();
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(
+        output.status.code(),
+        Some(CORRUPTION_EXIT_CODE),
+        "no identity: {printed}"
+    );
+    assert!(printed.contains("its file `identity` is missing"), "{printed}");
 
     cluster.restart(1);
-    cluster.ready().await;
+    cluster.wait_until_ready().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_state_of_another_cluster_is_not_served() {
-    let (mut ours, theirs) = (stopped().await, stopped().await);
+async fn rejects_state_from_other_cluster() {
+    let (mut ours, theirs) = (stopped_single_node().await, stopped_single_node().await);
     let data = ours.node(1).data_dir();
-    let (state, aside) = (data.join("state"), data.with_extension("aside"));
-    fs::rename(&state, &aside).unwrap();
+    let (state, scratch_dir) = (data.join("state"), data.with_extension("aside"));
+    fs::rename(&state, &scratch_dir).unwrap();
     let copied = Command::new("cp")
         .arg("-r")
         .args([theirs.directory().join("node-1/state"), state.clone()])
@@ -118,13 +126,13 @@ async fn a_state_of_another_cluster_is_not_served() {
         .unwrap();
     assert!(copied.success());
 
-    let output = run(&mut ours);
+    let output = run_until_exit(&mut ours);
 
-    let said = String::from_utf8_lossy(&output.stderr) + String::from_utf8_lossy(&output.stdout);
-    assert_eq!(output.status.code(), Some(DAMAGE), "{said}");
-    assert!(said.contains("belongs to cluster"), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr) + String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(CORRUPTION_EXIT_CODE), "{printed}");
+    assert!(printed.contains("belongs to cluster"), "{printed}");
     fs::remove_dir_all(&state).unwrap();
-    fs::rename(&aside, &state).unwrap();
+    fs::rename(&scratch_dir, &state).unwrap();
     ours.restart(1);
-    ours.ready().await;
+    ours.wait_until_ready().await;
 }

@@ -3,10 +3,10 @@
 use std::net::{Ipv4Addr, TcpListener};
 use std::process::Command;
 
-use crate::terminal::has;
+use crate::terminal::assert_contains;
 
 #[test]
-fn a_taken_port_is_refused_in_words() {
+fn receiver_fails_when_port_is_in_use() {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let port = listener.local_addr().unwrap().port().to_string();
 
@@ -16,7 +16,7 @@ fn a_taken_port_is_refused_in_words() {
         .unwrap();
 
     assert_eq!(output.status.code(), Some(1), "{output:?}");
-    has(
+    assert_contains(
         &String::from_utf8_lossy(&output.stdout),
         &format!("cannot listen on 127.0.0.1:{port}: Address already in use"),
     );

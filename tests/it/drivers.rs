@@ -7,17 +7,22 @@ use std::process::Command;
 use std::sync::atomic::Ordering::Relaxed;
 
 use harness::api_client::{ApiClient, event, linearizable};
-use harness::cluster::{Cluster, Shape};
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::eventually::eventually;
 use harness::hostile::servers::{HostileServer, ServerBehavior};
 use harness::process::status_kib;
 use pushrail_api::v1;
 use tonic::Status;
 
-use crate::world::SOON;
+use crate::test_env::WAIT_TIMEOUT;
 
 /// Creates a tenant with one destination for all events. A failed attempt is retried after an hour.
-async fn connect(api: &ApiClient, tenant: &str, server: &HostileServer, options: &str) -> Result<(), Status> {
+async fn create_tenant_with_destination(
+    api: &ApiClient,
+    tenant: &str,
+    server: &HostileServer,
+    options: &str,
+) -> Result<(), Status> {
     let (kind, settings, credential) = server.destination_config(options);
     let hour = prost_types::Duration {
         seconds: 3600,
@@ -43,16 +48,23 @@ async fn connect(api: &ApiClient, tenant: &str, server: &HostileServer, options:
 }
 
 /// Starts a server for a new tenant, and publishes one event to it.
-async fn deliver(api: &ApiClient, tenant: &str, behavior: ServerBehavior, options: &str) -> HostileServer {
+async fn start_server_and_publish(
+    api: &ApiClient,
+    tenant: &str,
+    behavior: ServerBehavior,
+    options: &str,
+) -> HostileServer {
     let server = HostileServer::start(behavior).await.unwrap();
-    connect(api, tenant, &server, options).await.unwrap();
+    create_tenant_with_destination(api, tenant, &server, options)
+        .await
+        .unwrap();
     api.publish(event(tenant, "order.paid", "{}")).await.unwrap();
     server
 }
 
 /// Waits for this many attempts of a tenant, and returns the error of each, oldest first. A success is an empty string.
-async fn attempts(api: &ApiClient, tenant: &str, count: usize) -> Vec<String> {
-    eventually("the attempts are recorded", SOON, || async {
+async fn wait_for_attempt_errors(api: &ApiClient, tenant: &str, count: usize) -> Vec<String> {
+    eventually("the attempts are recorded", WAIT_TIMEOUT, || async {
         let request = v1::ListAttemptsRequest {
             tenant: tenant.to_owned(),
             consistency: Some(linearizable()),
@@ -72,8 +84,8 @@ async fn attempts(api: &ApiClient, tenant: &str, count: usize) -> Vec<String> {
     .await
 }
 
-async fn has_inserts(server: &HostileServer, count: usize) {
-    eventually("the insert arrives", SOON, || async {
+async fn wait_for_inserts(server: &HostileServer, count: usize) {
+    eventually("the insert arrives", WAIT_TIMEOUT, || async {
         let inserts = server.counts().inserts.load(Relaxed);
         (inserts >= count)
             .then_some(())
@@ -83,8 +95,8 @@ async fn has_inserts(server: &HostileServer, count: usize) {
 }
 
 /// Waits until the node has exactly one child process, and returns its id.
-async fn driver_process(node: u32) -> u32 {
-    eventually("one driver process runs", SOON, || async {
+async fn wait_for_driver_pid(node: u32) -> u32 {
+    eventually("one driver process runs", WAIT_TIMEOUT, || async {
         let threads = fs::read_dir(format!("/proc/{node}/task")).unwrap().flatten();
         let children = threads.flat_map(|thread| fs::read_to_string(thread.path().join("children")));
         let children: String = children.collect();
@@ -94,8 +106,8 @@ async fn driver_process(node: u32) -> u32 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hostile_response_is_a_failed_attempt_and_the_node_stays_small() {
-    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
+async fn hostile_response_fails_with_bounded_memory() {
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
     let (api, node) = (cluster.api(1), cluster.node(1).process().pid());
     let before = status_kib(node, "VmHWM");
     let members = (0..1000).map(|number| format!("127.0.{}.{}:1", 1 + number / 250, 1 + number % 250));
@@ -112,31 +124,31 @@ async fn a_hostile_response_is_a_failed_attempt_and_the_node_stays_small() {
 
     for (number, (behavior, reason)) in cases.into_iter().enumerate() {
         let tenant = format!("hostile-{number}");
-        let _server = deliver(&api, &tenant, behavior, "").await;
+        let _server = start_server_and_publish(&api, &tenant, behavior, "").await;
 
-        let errors = attempts(&api, &tenant, 1).await;
+        let errors = wait_for_attempt_errors(&api, &tenant, 1).await;
         assert!(
             matches!(errors.as_slice(), [one] if one.starts_with("Transient") && one.contains(reason)),
             "{tenant}: {errors:?}"
         );
     }
-    cluster.check();
+    cluster.assert_no_crashes();
     assert!(status_kib(node, "VmHWM") < before + 100 * 1024);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_crash_costs_only_its_own_destination_an_attempt_and_isolates_it_until_it_succeeds() {
-    let cluster = Cluster::start(Shape::three().nodes(1)).await;
+async fn driver_crash_affects_only_its_destination() {
+    let cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
     let api = cluster.api(1);
-    let innocent = deliver(&api, "innocent", ServerBehavior::MongoWaiting, "").await;
-    has_inserts(&innocent, 1).await;
+    let innocent = start_server_and_publish(&api, "innocent", ServerBehavior::MongoWaiting, "").await;
+    wait_for_inserts(&innocent, 1).await;
 
-    let hostile = deliver(&api, "hostile", ServerBehavior::MongoNested, "").await;
-    attempts(&api, "hostile", 1).await;
-    has_inserts(&innocent, 2).await;
+    let hostile = start_server_and_publish(&api, "hostile", ServerBehavior::MongoNested, "").await;
+    wait_for_attempt_errors(&api, "hostile", 1).await;
+    wait_for_inserts(&innocent, 2).await;
     innocent.set_behavior(ServerBehavior::MongoHealthy);
 
-    assert_eq!(attempts(&api, "innocent", 1).await, [""]);
+    assert_eq!(wait_for_attempt_errors(&api, "innocent", 1).await, [""]);
     let inserts = || hostile.counts().inserts.load(Relaxed);
     assert_eq!(inserts(), 2, "one in the shared process, and one alone");
     // Each step gives the server's behaviour and the expected total number of inserts. Destinations share one driver
@@ -149,7 +161,7 @@ async fn a_crash_costs_only_its_own_destination_an_attempt_and_isolates_it_until
     for (step, (behavior, expected)) in steps.into_iter().enumerate() {
         hostile.set_behavior(behavior);
         api.publish(event("hostile", "order.paid", "{}")).await.unwrap();
-        attempts(&api, "hostile", step + 2).await;
+        wait_for_attempt_errors(&api, "hostile", step + 2).await;
         assert_eq!(inserts(), expected, "step {step}");
     }
     let request = v1::TestDestinationRequest {
@@ -162,15 +174,15 @@ async fn a_crash_costs_only_its_own_destination_an_attempt_and_isolates_it_until
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_confined_driver_process_that_hangs_or_is_killed_is_replaced_without_an_attempt() {
-    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
+async fn hung_or_killed_driver_process_is_replaced() {
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
     let api = cluster.api(1);
 
     for signal in ["STOP", "KILL"] {
         let tenant = signal.to_lowercase();
-        let server = deliver(&api, &tenant, ServerBehavior::MongoWaiting, "").await;
-        has_inserts(&server, 1).await;
-        let child = driver_process(cluster.node(1).process().pid()).await;
+        let server = start_server_and_publish(&api, &tenant, ServerBehavior::MongoWaiting, "").await;
+        wait_for_inserts(&server, 1).await;
+        let child = wait_for_driver_pid(cluster.node(1).process().pid()).await;
         let file = |name: &str| fs::read_to_string(format!("/proc/{child}/{name}"));
         assert!(file("status").unwrap().contains("Seccomp:\t2"));
         // The driver process's environment must be empty or unreadable. The process is sandboxed, so only root can read
@@ -181,16 +193,16 @@ async fn a_confined_driver_process_that_hangs_or_is_killed_is_replaced_without_a
             .args(["-c", &format!("kill -s {signal} {child}")])
             .status();
         assert!(sent.unwrap().success());
-        has_inserts(&server, 2).await;
+        wait_for_inserts(&server, 2).await;
         server.set_behavior(ServerBehavior::MongoHealthy);
 
-        assert_eq!(attempts(&api, &tenant, 1).await, [""], "{signal}");
+        assert_eq!(wait_for_attempt_errors(&api, &tenant, 1).await, [""], "{signal}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn mongodb_reaches_neither_the_nodes_identity_nor_a_unix_socket_and_opens_few_connections() {
-    let cluster = Cluster::start(Shape::three().nodes(1)).await;
+async fn mongodb_driver_limits_access_and_connections() {
+    let cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
     let api = cluster.api(1);
     let directory = tempfile::Builder::new()
         .prefix("socket")
@@ -206,7 +218,7 @@ async fn mongodb_reaches_neither_the_nodes_identity_nor_a_unix_socket_and_opens_
     let member: String = path.bytes().map(|byte| format!("%{byte:02x}")).collect();
 
     let pool = "?minPoolSize=200&maxPoolSize=200&maxConnecting=200";
-    let server = deliver(
+    let server = start_server_and_publish(
         &api,
         "acme",
         ServerBehavior::MongoMembers(vec![member + ".sock"]),
@@ -214,9 +226,9 @@ async fn mongodb_reaches_neither_the_nodes_identity_nor_a_unix_socket_and_opens_
     )
     .await;
     let identity = "?authMechanism=MONGODB-OIDC&authMechanismProperties=ENVIRONMENT:k8s";
-    let created = connect(&api, "globex", &server, identity).await;
+    let created = create_tenant_with_destination(&api, "globex", &server, identity).await;
 
-    assert_eq!(attempts(&api, "acme", 1).await, [""]);
+    assert_eq!(wait_for_attempt_errors(&api, "acme", 1).await, [""]);
     assert_eq!(
         created.unwrap_err().message(),
         "settings.url: `authMechanism` must be one of SCRAM-SHA-256, SCRAM-SHA-1, PLAIN, MONGODB-X509"

@@ -4,70 +4,71 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use harness::api_client::{ApiClient, event, incompressible, local};
-use harness::behaviour::Behaviour;
-use harness::cluster::{Cluster, Shape};
+use harness::api_client::{ApiClient, event, incompressible_bytes, local_consistency};
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::eventually::eventually;
 use harness::http::get;
-use harness::load::{Load, Plan};
+use harness::load::{LoadGenerator, LoadPlan};
+use harness::response_script::ResponseScript;
 use pushrail_api::v1;
 
-use crate::replicas::same_state_everywhere;
-use crate::world::{SOON, World};
+use crate::replicas::assert_replicas_identical;
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 const QUICK: &str = "raft.erase_within=2s";
 const PASS_DONE: &str = "erased data was removed from the disk";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn expunged_payloads_leave_all_disks_also_that_of_a_node_that_was_down() {
-    let mut cluster = Cluster::start(Shape::three().set(QUICK)).await;
-    let (erased, kept) = stored_events(&mut cluster).await;
+async fn erasure_reaches_all_disks_even_after_downtime() {
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_setting(QUICK)).await;
+    let (erased, kept) = publish_and_verify_stored(&mut cluster).await;
     let (leader, away) = (cluster.leader().await, cluster.follower().await);
     cluster.kill(away);
 
     expunge(&cluster.api(leader), &erased).await;
 
-    for id in cluster.running() {
-        becomes_clean(&mut cluster, id, &erased).await;
+    for id in cluster.running_nodes() {
+        wait_until_erased(&mut cluster, id, &erased).await;
     }
     cluster.restart(away);
-    becomes_clean(&mut cluster, away, &erased).await;
-    let before = passes(&mut cluster);
+    wait_until_erased(&mut cluster, away, &erased).await;
+    let before = count_erasure_passes(&mut cluster);
     cluster.kill_all();
     start_all(&mut cluster).await;
     for id in cluster.ids() {
-        becomes_clean(&mut cluster, id, &erased).await;
+        wait_until_erased(&mut cluster, id, &erased).await;
         assert_readable(&cluster.api(id), &kept).await;
     }
-    assert_eq!(passes(&mut cluster), before);
-    cluster.check();
+    assert_eq!(count_erasure_passes(&mut cluster), before);
+    cluster.assert_no_crashes();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pending_erasure_outlives_a_kill_and_takes_a_partial_transfer_along() {
-    let mut cluster = Cluster::three().await;
-    let (erased, kept) = stored_events(&mut cluster).await;
+async fn erasure_survives_crash_and_clears_downloads() {
+    let mut cluster = Cluster::start_three_nodes().await;
+    let (erased, kept) = publish_and_verify_stored(&mut cluster).await;
     let (leader, id) = (cluster.leader().await, cluster.follower().await);
     expunge(&cluster.api(leader), &erased).await;
-    reports(&mut cluster, id, "pushrail_erasure_pending 1").await;
+    wait_for_metric(&mut cluster, id, "pushrail_erasure_pending 1").await;
     cluster.kill(id);
     let arriving = cluster.node(id).data_dir().join("snapshots/arriving");
     fs::create_dir(&arriving).unwrap();
     fs::write(arriving.join("000009.blob"), &erased[1].payload).unwrap();
 
-    cluster.node(id).set(QUICK.to_owned());
+    cluster.node(id).add_setting(QUICK.to_owned());
     cluster.restart(id);
 
-    becomes_clean(&mut cluster, id, &erased).await;
-    cluster.ready().await;
+    wait_until_erased(&mut cluster, id, &erased).await;
+    cluster.wait_until_ready().await;
     assert_readable(&cluster.api(id), &kept).await;
-    cluster.check();
+    cluster.assert_no_crashes();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_erases_what_came_with_the_snapshot_of_another() {
-    let mut cluster = Cluster::start(Shape::three().set("raft.log_entries_max=100")).await;
-    let (erased, kept) = stored_events(&mut cluster).await;
+async fn erases_data_received_in_snapshot() {
+    let mut cluster =
+        Cluster::start(ClusterOptions::three_nodes().with_setting("raft.log_entries_max=100")).await;
+    let (erased, kept) = publish_and_verify_stored(&mut cluster).await;
     let (leader, away) = (cluster.leader().await, cluster.follower().await);
     cluster.kill(away);
     let api = cluster.api(leader);
@@ -76,7 +77,7 @@ async fn a_node_erases_what_came_with_the_snapshot_of_another() {
         api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
     }
     let address = cluster.node(leader).http_address();
-    eventually("the leader has purged its log", SOON, || async {
+    eventually("the leader has purged its log", WAIT_TIMEOUT, || async {
         let (_, page) = get(address, "/metrics").await?;
         let entries = page
             .lines()
@@ -87,91 +88,96 @@ async fn a_node_erases_what_came_with_the_snapshot_of_another() {
     })
     .await;
 
-    cluster.node(away).set(QUICK.to_owned());
+    cluster.node(away).add_setting(QUICK.to_owned());
     cluster.restart(away);
 
-    reports(&mut cluster, away, "pushrail_snapshots_installed_total 1").await;
-    becomes_clean(&mut cluster, away, &erased).await;
-    assert!(!files_with(&cluster.node(leader).data_dir().join("state"), &erased[1]).is_empty());
-    cluster.ready().await;
+    wait_for_metric(&mut cluster, away, "pushrail_snapshots_installed_total 1").await;
+    wait_until_erased(&mut cluster, away, &erased).await;
+    assert!(!files_containing_payload(&cluster.node(leader).data_dir().join("state"), &erased[1]).is_empty());
+    cluster.wait_until_ready().await;
     assert_readable(&cluster.api(away), &kept).await;
-    cluster.check();
+    cluster.assert_no_crashes();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn passes_under_load_and_kills_lose_no_acknowledged_event() {
-    let mut world = World::of(Shape::three().set(QUICK)).await;
-    world.webhook("globex", "orders", Behaviour::default()).await;
-    world.api().create_tenant("acme").await.unwrap();
-    let load = Load::start(
-        world.cluster.apis(),
-        Plan {
+async fn erasure_under_load_and_crashes_loses_no_events() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_setting(QUICK)).await;
+    env.create_webhook("globex", "orders", ResponseScript::default())
+        .await;
+    env.api().create_tenant("acme").await.unwrap();
+    let load = LoadGenerator::start(
+        env.cluster.apis(),
+        LoadPlan {
             // Publish one event per call. Larger batches would outpace delivery, and leave a backlog that a busy
             // machine cannot drain in time.
             batch: 1,
-            ..World::plan("erasing", &world.endpoints, usize::MAX)
+            ..TestEnv::load_plan("erasing", &env.endpoints, usize::MAX)
         },
     );
     let mut erased = Vec::new();
 
-    for id in world.cluster.ids() {
-        let api = world.cluster.api(world.cluster.leader().await);
+    for id in env.cluster.ids() {
+        let api = env.cluster.api(env.cluster.leader().await);
         erased.push(publish(&api, id, 20_000).await);
         expunge(&api, &erased).await;
         // All nodes erase data from disk on the same schedule. Wait until another node has finished erasing, so that
         // this node is killed during or just after its own erasure pass.
-        becomes_clean(&mut world.cluster, id % 3 + 1, &erased).await;
-        world.cluster.kill(id);
-        world.cluster.restart(id);
-        world.cluster.ready().await;
+        wait_until_erased(&mut env.cluster, id % 3 + 1, &erased).await;
+        env.cluster.kill(id);
+        env.cluster.restart(id);
+        env.cluster.wait_until_ready().await;
     }
 
-    for id in world.cluster.ids() {
-        becomes_clean(&mut world.cluster, id, &erased).await;
+    for id in env.cluster.ids() {
+        wait_until_erased(&mut env.cluster, id, &erased).await;
     }
-    let acknowledged = load.stop(SOON).await;
-    world.comes_to_rest().await;
-    world.audit(&world.api(), &acknowledged).await.assert_clean();
-    world.cluster.check();
-    same_state_everywhere(&mut world.cluster).await;
+    let acknowledged = load.stop(WAIT_TIMEOUT).await;
+    env.wait_until_idle().await;
+    env.audit_deliveries(&env.api(), &acknowledged)
+        .await
+        .assert_clean();
+    env.cluster.assert_no_crashes();
+    assert_replicas_identical(&mut env.cluster).await;
 }
 
-struct Published {
+struct PublishedEvent {
     id: String,
     payload: Vec<u8>,
 }
 
 /// Publishes four events, and checks that they are in every node's log and state. Returns them as two pairs. Each pair
 /// has one small event, and one event that is large enough to be stored in a RocksDB blob file.
-async fn stored_events(cluster: &mut Cluster) -> (Vec<Published>, Vec<Published>) {
+async fn publish_and_verify_stored(cluster: &mut Cluster) -> (Vec<PublishedEvent>, Vec<PublishedEvent>) {
     let api = cluster.api(cluster.leader().await);
     api.create_tenant("acme").await.unwrap();
     let mut events = Vec::new();
     for (seed, bytes) in (0..).zip([300, 20_000, 300, 20_000]) {
         events.push(publish(&api, seed, bytes).await);
     }
-    cluster.level().await;
+    cluster.wait_until_applied().await;
     // Stop each node before searching its files, because a shutdown flushes the state to disk.
     for id in cluster.ids() {
-        assert!(cluster.node(id).terminate(SOON).await.success());
+        assert!(cluster.node(id).terminate(WAIT_TIMEOUT).await.success());
         for part in ["log", "state"] {
             let dir = cluster.node(id).data_dir().join(part);
             assert!(
-                events.iter().all(|event| !files_with(&dir, event).is_empty()),
+                events
+                    .iter()
+                    .all(|event| !files_containing_payload(&dir, event).is_empty()),
                 "{dir:?}"
             );
         }
         cluster.restart(id);
-        cluster.ready().await;
+        cluster.wait_until_ready().await;
     }
     let kept = events.split_off(2);
     (events, kept)
 }
 
-async fn publish(api: &ApiClient, seed: u64, bytes: usize) -> Published {
-    let payload = incompressible(seed, bytes);
+async fn publish(api: &ApiClient, seed: u64, bytes: usize) -> PublishedEvent {
+    let payload = incompressible_bytes(seed, bytes);
     let receipt = api.publish(event("acme", "orders.paid", payload.clone())).await;
-    Published {
+    PublishedEvent {
         id: receipt.unwrap().event,
         payload,
     }
@@ -181,10 +187,10 @@ async fn start_all(cluster: &mut Cluster) {
     for id in cluster.ids() {
         cluster.restart(id);
     }
-    cluster.ready().await;
+    cluster.wait_until_ready().await;
 }
 
-async fn expunge(api: &ApiClient, events: &[Published]) {
+async fn expunge(api: &ApiClient, events: &[PublishedEvent]) {
     for event in events {
         let request = v1::ExpungeEventRequest {
             tenant: "acme".to_owned(),
@@ -194,37 +200,40 @@ async fn expunge(api: &ApiClient, events: &[Published]) {
     }
 }
 
-async fn assert_readable(api: &ApiClient, events: &[Published]) {
+async fn assert_readable(api: &ApiClient, events: &[PublishedEvent]) {
     for event in events {
         let request = v1::GetEventRequest {
             tenant: "acme".to_owned(),
             event: event.id.clone(),
-            consistency: Some(local()),
+            consistency: Some(local_consistency()),
         };
         let found = api.events().get(request).await.unwrap().into_inner();
         assert_eq!(found.event.unwrap().payload, event.payload);
     }
 }
 
-async fn becomes_clean(cluster: &mut Cluster, id: u64, events: &[Published]) {
+async fn wait_until_erased(cluster: &mut Cluster, id: u64, events: &[PublishedEvent]) {
     let dir = cluster.node(id).data_dir();
-    let log = cluster.node(id).log();
-    eventually("a pass is done", SOON, || async {
+    let log = cluster.node(id).log_path();
+    eventually("a pass is done", WAIT_TIMEOUT, || async {
         let done = fs::read_to_string(&log).unwrap().contains(PASS_DONE);
         done.then_some(()).ok_or(format!("not on node {id}"))
     })
     .await;
-    eventually("no file holds the payloads", SOON, || async {
-        let files: Vec<_> = events.iter().flat_map(|event| files_with(&dir, event)).collect();
+    eventually("no file holds the payloads", WAIT_TIMEOUT, || async {
+        let files: Vec<_> = events
+            .iter()
+            .flat_map(|event| files_containing_payload(&dir, event))
+            .collect();
         files.is_empty().then_some(()).ok_or(format!("{files:?}"))
     })
     .await;
-    reports(cluster, id, "pushrail_erasure_pending 0").await;
+    wait_for_metric(cluster, id, "pushrail_erasure_pending 0").await;
 }
 
-async fn reports(cluster: &mut Cluster, id: u64, sample: &str) {
+async fn wait_for_metric(cluster: &mut Cluster, id: u64, sample: &str) {
     let address = cluster.node(id).http_address();
-    eventually(sample, SOON, || async {
+    eventually(sample, WAIT_TIMEOUT, || async {
         let (_, page) = get(address, "/metrics").await?;
         page.lines()
             .any(|line| line == sample)
@@ -236,20 +245,20 @@ async fn reports(cluster: &mut Cluster, id: u64, sample: &str) {
 
 /// Returns the number of erasure passes that each node has completed. The count comes from the lines in the node's
 /// process log that report erased data as removed from the disk.
-fn passes(cluster: &mut Cluster) -> Vec<usize> {
+fn count_erasure_passes(cluster: &mut Cluster) -> Vec<usize> {
     let logs = cluster
         .ids()
         .into_iter()
-        .map(|id| fs::read_to_string(cluster.node(id).log()).unwrap());
+        .map(|id| fs::read_to_string(cluster.node(id).log_path()).unwrap());
     logs.map(|log| log.matches(PASS_DONE).count()).collect()
 }
 
 /// Lists the files under `path` that contain a part of the payload.
-fn files_with(path: &Path, event: &Published) -> Vec<PathBuf> {
+fn files_containing_payload(path: &Path, event: &PublishedEvent) -> Vec<PathBuf> {
     if let Ok(entries) = fs::read_dir(path) {
         return entries
             .flatten()
-            .flat_map(|entry| files_with(&entry.path(), event))
+            .flat_map(|entry| files_containing_payload(&entry.path(), event))
             .collect();
     }
     let (bytes, marker) = (fs::read(path).unwrap_or_default(), &event.payload[100..132]);

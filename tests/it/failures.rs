@@ -2,118 +2,147 @@
 
 use std::time::Duration;
 
-use harness::api_client::{ApiClient, Webhook, event, linearizable};
-use harness::audit::settled;
-use harness::behaviour::{Answer, Behaviour};
-use harness::cluster::Shape;
+use harness::api_client::{ApiClient, WebhookSpec, event, linearizable};
+use harness::audit::wait_until_drained;
+use harness::cluster::ClusterOptions;
 use harness::eventually::eventually;
-use harness::receiver::Receiver;
+use harness::receiver::WebhookReceiver;
+use harness::response_script::{ResponseScript, ScriptedResponse};
 use pushrail_api::v1;
 use pushrail_api::v1::{Cause, DeathReason};
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A receiver's behaviour, and the expected result for an event: the causes of its failed attempts and its final state.
-struct Case {
+struct FailureCase {
     name: &'static str,
-    behaviour: Behaviour,
-    waits: Vec<Duration>,
-    failed_of: Vec<Cause>,
-    ends: Ends,
+    script: ResponseScript,
+    retry_delays: Vec<Duration>,
+    failure_causes: Vec<Cause>,
+    final_state: FinalState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Ends {
+enum FinalState {
     Delivered,
     Dead(DeathReason),
 }
 
-fn retried(name: &'static str, behaviour: Behaviour, failed_of: &[Cause]) -> Case {
-    Case {
+fn retried_case(name: &'static str, script: ResponseScript, failure_causes: &[Cause]) -> FailureCase {
+    FailureCase {
         name,
-        behaviour,
-        waits: vec![Duration::from_millis(100); 10],
-        failed_of: failed_of.to_vec(),
-        ends: Ends::Delivered,
+        script,
+        retry_delays: vec![Duration::from_millis(100); 10],
+        failure_causes: failure_causes.to_vec(),
+        final_state: FinalState::Delivered,
     }
 }
 
-fn permanent(name: &'static str, status: u16, cause: Cause) -> Case {
-    Case {
+fn permanent_case(name: &'static str, status: u16, cause: Cause) -> FailureCase {
+    FailureCase {
         name,
-        behaviour: Behaviour::always(status),
-        waits: vec![Duration::from_millis(100); 10],
-        failed_of: vec![cause],
-        ends: Ends::Dead(DeathReason::Permanent),
+        script: ResponseScript::always(status),
+        retry_delays: vec![Duration::from_millis(100); 10],
+        failure_causes: vec![cause],
+        final_state: FinalState::Dead(DeathReason::Permanent),
     }
 }
 
-fn exhausted(name: &'static str, behaviour: Behaviour, waits: usize, cause: Cause) -> Case {
-    Case {
+fn exhausted_case(name: &'static str, script: ResponseScript, retries: usize, cause: Cause) -> FailureCase {
+    FailureCase {
         name,
-        behaviour,
-        waits: vec![Duration::from_millis(100); waits],
-        failed_of: vec![cause; waits + 1],
-        ends: Ends::Dead(DeathReason::AttemptsExhausted),
+        script,
+        retry_delays: vec![Duration::from_millis(100); retries],
+        failure_causes: vec![cause; retries + 1],
+        final_state: FinalState::Dead(DeathReason::AttemptsExhausted),
     }
 }
 
 const HANGS_UP: &str = "hangs-up";
 
-fn cases() -> Vec<Case> {
-    let says_error = Behaviour::of(|_| Answer::Status {
+fn failure_cases() -> Vec<FailureCase> {
+    let error_in_body = ResponseScript::from_fn(|_| ScriptedResponse::Status {
         status: 200,
         headers: Vec::new(),
         body: String::from(r#"{"error":"we did not want it"}"#),
     });
     vec![
-        retried("takes", Behaviour::always(200), &[]),
-        retried("takes-204", Behaviour::always(204), &[]),
-        retried("takes-and-complains", says_error, &[]),
-        retried("fails-twice", Behaviour::first(2, 500), &[Cause::Server; 2]),
-        retried("bad-gateway", Behaviour::first(1, 502), &[Cause::Server]),
-        retried("unavailable", Behaviour::first(1, 503), &[Cause::Server]),
-        retried("gave-up-waiting", Behaviour::first(1, 408), &[Cause::Timeout]),
-        retried("slow-down", Behaviour::first(1, 429), &[Cause::Throttle]),
-        retried("endless-200", Behaviour::endless(200, Duration::ZERO), &[]),
-        permanent("bad-request", 400, Cause::Rejected),
-        permanent("unauthorized", 401, Cause::Auth),
-        permanent("forbidden", 403, Cause::Auth),
-        permanent("not-found", 404, Cause::Missing),
-        permanent("gone", 410, Cause::Missing),
-        permanent("too-large", 413, Cause::TooLarge),
-        permanent("not-modified", 304, Cause::Rejected),
-        permanent("teapot", 418, Cause::Rejected),
-        exhausted("always-fails", Behaviour::always(500), 3, Cause::Server),
-        exhausted("no-retry", Behaviour::always(500), 0, Cause::Server),
-        exhausted(
+        retried_case("takes", ResponseScript::always(200), &[]),
+        retried_case("takes-204", ResponseScript::always(204), &[]),
+        retried_case("takes-and-complains", error_in_body, &[]),
+        retried_case(
+            "fails-twice",
+            ResponseScript::fail_first(2, 500),
+            &[Cause::Server; 2],
+        ),
+        retried_case(
+            "bad-gateway",
+            ResponseScript::fail_first(1, 502),
+            &[Cause::Server],
+        ),
+        retried_case(
+            "unavailable",
+            ResponseScript::fail_first(1, 503),
+            &[Cause::Server],
+        ),
+        retried_case(
+            "gave-up-waiting",
+            ResponseScript::fail_first(1, 408),
+            &[Cause::Timeout],
+        ),
+        retried_case(
+            "slow-down",
+            ResponseScript::fail_first(1, 429),
+            &[Cause::Throttle],
+        ),
+        retried_case(
+            "endless-200",
+            ResponseScript::endless_body(200, Duration::ZERO),
+            &[],
+        ),
+        permanent_case("bad-request", 400, Cause::Rejected),
+        permanent_case("unauthorized", 401, Cause::Auth),
+        permanent_case("forbidden", 403, Cause::Auth),
+        permanent_case("not-found", 404, Cause::Missing),
+        permanent_case("gone", 410, Cause::Missing),
+        permanent_case("too-large", 413, Cause::TooLarge),
+        permanent_case("not-modified", 304, Cause::Rejected),
+        permanent_case("teapot", 418, Cause::Rejected),
+        exhausted_case("always-fails", ResponseScript::always(500), 3, Cause::Server),
+        exhausted_case("no-retry", ResponseScript::always(500), 0, Cause::Server),
+        exhausted_case(
             "endless-500",
-            Behaviour::endless(500, Duration::ZERO),
+            ResponseScript::endless_body(500, Duration::ZERO),
             1,
             Cause::Server,
         ),
-        exhausted("hangs", Behaviour::hold(), 1, Cause::Timeout),
-        exhausted(HANGS_UP, Behaviour::hangs_up(usize::MAX), 1, Cause::Network),
+        exhausted_case("hangs", ResponseScript::hold_until_released(), 1, Cause::Timeout),
+        exhausted_case(
+            HANGS_UP,
+            ResponseScript::hang_up_first(usize::MAX),
+            1,
+            Cause::Network,
+        ),
     ]
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_class_of_answer_means_what_the_table_says() {
-    let mut world = World::of(
-        Shape::three()
-            .set("delivery.attempt_timeout=2s")
-            .set("delivery.connect_timeout=1s"),
+async fn responses_are_classified_as_documented() {
+    let mut env = TestEnv::start(
+        ClusterOptions::three_nodes()
+            .with_setting("delivery.attempt_timeout=2s")
+            .with_setting("delivery.connect_timeout=1s"),
     )
     .await;
-    let api = world.api();
+    let api = env.api();
     let mut published = Vec::new();
-    for case in cases() {
-        let waits = case.waits.clone();
-        let hook = world
-            .webhook_with("acme", case.name, case.behaviour.clone(), |hook| {
-                hook.waits = waits
+    for case in failure_cases() {
+        let retry_delays = case.retry_delays.clone();
+        let hook = env
+            .create_webhook_with("acme", case.name, case.script.clone(), |hook| {
+                hook.retry_delays = retry_delays
             })
             .await;
         let receipt = api
@@ -123,34 +152,39 @@ async fn every_class_of_answer_means_what_the_table_says() {
         published.push((case, hook, receipt));
     }
 
-    settled(&api, &world.endpoints, SOON).await.unwrap();
+    wait_until_drained(&api, &env.endpoints, WAIT_TIMEOUT)
+        .await
+        .unwrap();
 
     for (case, hook, receipt) in published {
         let name = case.name;
-        let story = api.explain("acme", &receipt.event, linearizable()).await.unwrap();
-        let explained = &story.deliveries[0];
+        let explanation = api.explain("acme", &receipt.event, linearizable()).await.unwrap();
+        let explained = &explanation.deliveries[0];
         let delivery = explained.delivery.as_ref().unwrap();
-        let ends = if delivery.state() == v1::DeliveryState::Delivered {
-            Ends::Delivered
+        let final_state = if delivery.state() == v1::DeliveryState::Delivered {
+            FinalState::Delivered
         } else {
-            Ends::Dead(delivery.death_reason())
+            FinalState::Dead(delivery.death_reason())
         };
-        let failed_of: Vec<Cause> = explained
+        let failure_causes: Vec<Cause> = explained
             .attempts
             .iter()
             .filter_map(|attempt| Some(attempt.failure.as_ref()?.cause()))
             .collect();
-        let tries = case.failed_of.len() + usize::from(case.ends == Ends::Delivered);
+        let tries = case.failure_causes.len() + usize::from(case.final_state == FinalState::Delivered);
 
-        assert_eq!(ends, case.ends, "{name}: {explained:?}");
-        assert_eq!(failed_of, case.failed_of, "{name}: {explained:?}");
+        assert_eq!(final_state, case.final_state, "{name}: {explained:?}");
+        assert_eq!(failure_causes, case.failure_causes, "{name}: {explained:?}");
         assert_eq!(explained.attempts.len(), tries, "{name}");
-        let asked = world.receiver.count(&hook.path);
+        let received = env.receiver.request_count(&hook.path);
         // If the receiver closes a reused connection, the node resends the request once on a new connection. One
         // attempt can therefore be two requests.
         let most = if name == HANGS_UP { 2 * tries } else { tries };
-        assert!((tries..=most).contains(&asked), "{name}: {asked} for {tries}");
-        for attempt in attempts_of(&api, &receipt.event).await {
+        assert!(
+            (tries..=most).contains(&received),
+            "{name}: {received} for {tries}"
+        );
+        for attempt in list_attempts(&api, &receipt.event).await {
             let took = Duration::try_from(attempt.took.unwrap()).unwrap();
             assert!(
                 took < ATTEMPT_TIMEOUT + Duration::from_secs(1),
@@ -167,11 +201,11 @@ async fn every_class_of_answer_means_what_the_table_says() {
                 assert!(attempt.excerpt_cut && kept == limit, "{name} kept {kept} bytes");
             }
         }
-        let letters = api.dead_letters_of("acme", name).await.unwrap();
+        let dead_letters = api.list_dead_letters("acme", name).await.unwrap();
         assert_eq!(
-            letters.len(),
-            usize::from(case.ends != Ends::Delivered),
-            "{name}: {letters:?}"
+            dead_letters.len(),
+            usize::from(case.final_state != FinalState::Delivered),
+            "{name}: {dead_letters:?}"
         );
         let destination = api.destination("acme", name).await.unwrap();
         let disabled = destination.state() == v1::DestinationState::Disabled;
@@ -185,7 +219,7 @@ async fn every_class_of_answer_means_what_the_table_says() {
 }
 
 /// Lists an event's attempts from the attempt log, which has the complete excerpts of the responses.
-async fn attempts_of(api: &ApiClient, event: &str) -> Vec<v1::Attempt> {
+async fn list_attempts(api: &ApiClient, event: &str) -> Vec<v1::Attempt> {
     let request = v1::ListAttemptsRequest {
         tenant: String::from("acme"),
         event: event.to_owned(),
@@ -196,77 +230,76 @@ async fn attempts_of(api: &ApiClient, event: &str) -> Vec<v1::Attempt> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_redirect_is_never_followed() {
-    let mut world = World::three().await;
-    let elsewhere = world.receiver.url("/elsewhere");
-    let redirect = Behaviour::of(move |_| Answer::Status {
+async fn redirects_are_never_followed() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let elsewhere = env.receiver.url("/elsewhere");
+    let redirect = ResponseScript::from_fn(move |_| ScriptedResponse::Status {
         status: 307,
         headers: vec![("location", elsewhere.clone())],
         body: String::new(),
     });
-    let hook = world.webhook("acme", "orders", redirect).await;
+    let hook = env.create_webhook("acme", "orders", redirect).await;
 
-    let receipt = world
+    let receipt = env
         .api()
         .publish(event("acme", "orders.paid", "{}"))
         .await
         .unwrap();
-    settled(&world.api(), &world.endpoints, SOON).await.unwrap();
+    wait_until_drained(&env.api(), &env.endpoints, WAIT_TIMEOUT)
+        .await
+        .unwrap();
 
-    let letters = world.api().dead_letters_of("acme", "orders").await.unwrap();
-    assert_eq!(letters.len(), 1);
+    let dead_letters = env.api().list_dead_letters("acme", "orders").await.unwrap();
+    assert_eq!(dead_letters.len(), 1);
     assert_eq!(
-        (letters[0].event.as_str(), letters[0].status),
+        (dead_letters[0].event.as_str(), dead_letters[0].status),
         (receipt.event.as_str(), Some(307))
     );
     assert_eq!(
         (
-            world.receiver.count(&hook.path),
-            world.receiver.count("/elsewhere")
+            env.receiver.request_count(&hook.path),
+            env.receiver.request_count("/elsewhere")
         ),
         (1, 0)
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_receiver_that_is_down_gets_everything_when_it_is_up() {
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "orders", Behaviour::default()).await;
-    world.receiver.down().await;
+async fn receiver_gets_all_events_after_outage() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    env.receiver.stop_listening().await;
 
     let mut ids = Vec::new();
     for _ in 0..20 {
         ids.push(
-            world
-                .api()
+            env.api()
                 .publish(event("acme", "orders.paid", "{}"))
                 .await
                 .unwrap()
                 .event,
         );
     }
-    eventually("attempts fail", SOON, || async {
-        let story = world
+    eventually("attempts fail", WAIT_TIMEOUT, || async {
+        let explanation = env
             .api()
             .explain("acme", &ids[19], linearizable())
             .await
             .map_err(|s| s.to_string())?;
-        let attempts = story.deliveries[0].attempts.len();
+        let attempts = explanation.deliveries[0].attempts.len();
         (attempts >= 2)
             .then_some(())
             .ok_or(format!("{attempts} attempts"))
     })
     .await;
-    world.receiver.up().await;
+    env.receiver.start_listening().await;
 
-    let taken = world.arrived(&hook, 20).await;
-    assert!(ids.iter().all(|id| taken.get(id) == Some(&1)), "{taken:?}");
-    let story = world
-        .api()
-        .explain("acme", &ids[0], linearizable())
-        .await
-        .unwrap();
-    let first = story.deliveries[0].attempts[0].failure.as_ref().unwrap();
+    let accepted = env.wait_for_events(&hook, 20).await;
+    assert!(ids.iter().all(|id| accepted.get(id) == Some(&1)), "{accepted:?}");
+    let explanation = env.api().explain("acme", &ids[0], linearizable()).await.unwrap();
+    let first = explanation.deliveries[0].attempts[0].failure.as_ref().unwrap();
     assert_eq!(
         (first.cause(), first.class()),
         (Cause::Network, v1::FailureClass::Transient)
@@ -274,53 +307,59 @@ async fn a_receiver_that_is_down_gets_everything_when_it_is_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_receiver_s_wish_to_wait_is_honoured_in_full() {
-    let mut world = World::three().await;
-    let quick = |hook: &mut Webhook| {
-        hook.waits = vec![Duration::from_millis(50); 5];
-        hook.floor = Duration::from_millis(50);
+async fn honors_retry_after_header() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let quick = |hook: &mut WebhookSpec| {
+        hook.retry_delays = vec![Duration::from_millis(50); 5];
+        hook.overload_delay_min = Duration::from_millis(50);
     };
     let in_seconds = |seconds: u64| {
         let at = std::time::SystemTime::now() + Duration::from_secs(seconds);
-        http_date(at)
+        format_http_date(at)
     };
-    let date = Behaviour::of(move |seen| match seen.of_event {
-        0 => Answer::Status {
+    let date = ResponseScript::from_fn(move |seen| match seen.for_event {
+        0 => ScriptedResponse::Status {
             status: 503,
             headers: vec![("retry-after", in_seconds(3))],
             body: String::new(),
         },
-        _ => Answer::status(200),
+        _ => ScriptedResponse::status(200),
     });
-    let seconds = world
-        .webhook_with("acme", "seconds", Behaviour::asks_to_wait(1, 429, "2"), quick)
+    let seconds = env
+        .create_webhook_with(
+            "acme",
+            "seconds",
+            ResponseScript::fail_with_retry_after(1, 429, "2"),
+            quick,
+        )
         .await;
-    let date = world.webhook_with("acme", "date", date, quick).await;
-    let floor = world
-        .webhook_with("acme", "floor", Behaviour::first(1, 503), |hook| {
+    let date = env.create_webhook_with("acme", "date", date, quick).await;
+    let floor = env
+        .create_webhook_with("acme", "floor", ResponseScript::fail_first(1, 503), |hook| {
             quick(hook);
-            hook.floor = Duration::from_millis(1500);
+            hook.overload_delay_min = Duration::from_millis(1500);
         })
         .await;
-    let asks_for_more = Behaviour::asks_to_wait(1, 503, "7200");
-    let beyond = world
-        .webhook_with("acme", "beyond", asks_for_more, |hook| {
+    let long_retry_after = ResponseScript::fail_with_retry_after(1, 503, "7200");
+    let beyond = env
+        .create_webhook_with("acme", "beyond", long_retry_after, |hook| {
             quick(hook);
             hook.window = Duration::from_secs(4);
         })
         .await;
 
     for name in ["seconds", "date", "floor", "beyond"] {
-        world
-            .api()
+        env.api()
             .publish(event("acme", &format!("{name}.made"), "{}"))
             .await
             .unwrap();
     }
-    settled(&world.api(), &world.endpoints, SOON).await.unwrap();
+    wait_until_drained(&env.api(), &env.endpoints, WAIT_TIMEOUT)
+        .await
+        .unwrap();
 
     let gap = |path: &str| {
-        let requests = world.receiver.requests_to(path);
+        let requests = env.receiver.requests_to(path);
         assert_eq!(requests.len(), 2, "{path}");
         requests[1].at - requests[0].at
     };
@@ -340,12 +379,14 @@ async fn a_receiver_s_wish_to_wait_is_honoured_in_full() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_address_that_is_not_public_is_never_dialled() {
+async fn never_connects_to_private_addresses() {
     // This cluster is not allowed to connect to loopback addresses, and the receiver listens on one.
-    let receiver = Receiver::start().await;
-    let mut world = World::of(Shape::three().set("delivery.allowed_networks=192.0.2.0/24")).await;
-    world.cluster.check();
-    let api = world.api();
+    let receiver = WebhookReceiver::start().await;
+    let mut env =
+        TestEnv::start(ClusterOptions::three_nodes().with_setting("delivery.allowed_networks=192.0.2.0/24"))
+            .await;
+    env.cluster.assert_no_crashes();
+    let api = env.api();
     api.create_tenant("acme").await.unwrap();
     let port = receiver.address().port();
     let hosts = [
@@ -355,13 +396,13 @@ async fn an_address_that_is_not_public_is_never_dialled() {
         "[::ffff:127.0.0.1]",
         "169.254.169.254",
     ];
-    let mut refused = 0;
+    let mut rejected = 0;
     for (number, host) in hosts.iter().enumerate() {
         let name = format!("hook-{number}");
-        let webhook = Webhook::new("acme", &name, &format!("http://{host}:{port}/hook"));
+        let webhook = WebhookSpec::new("acme", &name, &format!("http://{host}:{port}/hook"));
         // The API may reject an IP address in the URL immediately. A host name is resolved at each attempt.
         if api.create_webhook(&webhook).await.is_err() {
-            refused += 1;
+            rejected += 1;
             continue;
         }
         api.create_route("acme", &format!("{name}.*"), &name)
@@ -371,12 +412,12 @@ async fn an_address_that_is_not_public_is_never_dialled() {
             .publish(event("acme", &format!("{name}.made"), "{}"))
             .await
             .unwrap();
-        let explained = eventually("the delivery dies", SOON, || async {
-            let story = api
+        let explained = eventually("the delivery dies", WAIT_TIMEOUT, || async {
+            let explanation = api
                 .explain("acme", &receipt.event, linearizable())
                 .await
                 .map_err(|s| s.to_string())?;
-            let explained = story.deliveries[0].clone();
+            let explained = explanation.deliveries[0].clone();
             let dead = explained.delivery.as_ref().unwrap().state() == v1::DeliveryState::Dead;
             if dead {
                 Ok(explained)
@@ -391,15 +432,15 @@ async fn an_address_that_is_not_public_is_never_dialled() {
             "{host}"
         );
         assert_eq!(explained.attempts.len(), 1, "{host}");
-        refused += 1;
+        rejected += 1;
     }
 
-    assert_eq!(refused, hosts.len());
+    assert_eq!(rejected, hosts.len());
     assert_eq!(receiver.requests().len(), 0);
 }
 
 /// Formats a date for HTTP.
-fn http_date(at: std::time::SystemTime) -> String {
+fn format_http_date(at: std::time::SystemTime) -> String {
     let at = jiff::Timestamp::try_from(at).unwrap();
     at.strftime("%a, %d %b %Y %H:%M:%S GMT").to_string()
 }

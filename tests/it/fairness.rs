@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use harness::fairness::{Trial, measure};
+use harness::fairness::{FairnessConfig, measure_fairness};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_destination_that_hangs_under_a_backlog_slows_no_other_tenant() {
-    let trial = Trial {
+async fn hanging_destination_does_not_slow_other_tenants() {
+    let config = FairnessConfig {
         backlog: 4_000,
         concurrency: 256,
         // The timeout is short, so that attempts finish and start continuously.
@@ -16,17 +16,17 @@ async fn a_destination_that_hangs_under_a_backlog_slows_no_other_tenant() {
         events: 100,
     };
 
-    let measured = measure(trial).await;
+    let measured = measure_fairness(config).await;
 
     assert!(measured.hung >= 256, "only {} requests hung", measured.hung);
-    assert!(measured.left > 3_000, "only {} are left", measured.left);
-    let (alone, beside) = (measured.alone.percentile(50), measured.beside.percentile(50));
+    assert!(measured.remaining > 3_000, "only {} are left", measured.remaining);
+    let (alone, contended) = (measured.alone.percentile(50), measured.contended.percentile(50));
     assert!(
-        beside < alone * 3 + Duration::from_millis(20),
-        "median {beside:?} beside the one that hangs, {alone:?} alone"
+        contended < alone * 3 + Duration::from_millis(20),
+        "median {contended:?} beside the one that hangs, {alone:?} alone"
     );
     // An event that had to wait for a hanging attempt would be delayed by up to the attempt timeout of 2 s.
-    let worst = measured.beside.percentile(99);
+    let worst = measured.contended.percentile(99);
     assert!(
         worst < Duration::from_secs(1),
         "p99 {worst:?} beside the one that hangs"

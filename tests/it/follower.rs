@@ -2,93 +2,98 @@
 
 use std::time::Duration;
 
-use harness::api_client::local;
-use harness::behaviour::Behaviour;
-use harness::load::{Load, longest_pause};
+use harness::api_client::local_consistency;
+use harness::load::{LoadGenerator, longest_pause};
+use harness::response_script::ResponseScript;
 use pushrail_api::v1;
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_killed_is_missed_by_nobody_and_catches_up_when_it_is_back() {
-    let mut world = World::three().await;
+async fn killed_follower_delays_nothing_and_catches_up() {
+    let mut env = TestEnv::start_three_nodes().await;
     for tenant in ["acme", "globex", "initech"] {
-        world.webhook(tenant, "orders", Behaviour::default()).await;
+        env.create_webhook(tenant, "orders", ResponseScript::default())
+            .await;
     }
-    let follower = world.cluster.follower().await;
-    let others: Vec<_> = world
+    let follower = env.cluster.follower().await;
+    let others: Vec<_> = env
         .cluster
         .apis()
         .into_iter()
         .filter(|api| api.node() != follower)
         .collect();
 
-    let load = Load::start(others, World::plan("follower", &world.endpoints, 1500));
-    let began = load.began();
-    load.reaches(300, SOON).await;
-    world.cluster.kill(follower);
-    let acknowledged = load.finish(SOON).await.unwrap();
-    world.cluster.restart(follower);
-    world.cluster.ready().await;
-    world.comes_to_rest().await;
+    let load = LoadGenerator::start(others, TestEnv::load_plan("follower", &env.endpoints, 1500));
+    let started_at = load.started_at();
+    load.wait_for_acknowledged(300, WAIT_TIMEOUT).await;
+    env.cluster.kill(follower);
+    let acknowledged = load.finish(WAIT_TIMEOUT).await.unwrap();
+    env.cluster.restart(follower);
+    env.cluster.wait_until_ready().await;
+    env.wait_until_idle().await;
 
-    let pause = longest_pause(began, &acknowledged);
+    let pause = longest_pause(started_at, &acknowledged);
     assert!(pause < Duration::from_secs(2), "no acknowledgement for {pause:?}");
-    let audit = world.audit(&world.cluster.api(follower), &acknowledged).await;
+    let audit = env
+        .audit_deliveries(&env.cluster.api(follower), &acknowledged)
+        .await;
     audit.assert_clean();
     assert_eq!(audit.delivered, 1500);
-    let api = world.cluster.api(follower);
-    for one in &acknowledged {
-        let story = api.explain(&one.tenant, &one.event, local()).await.unwrap();
+    let api = env.cluster.api(follower);
+    for acked in &acknowledged {
+        let explanation = api
+            .explain(&acked.tenant, &acked.event, local_consistency())
+            .await
+            .unwrap();
         assert_eq!(
-            story.deliveries[0].delivery.as_ref().unwrap().state(),
+            explanation.deliveries[0].delivery.as_ref().unwrap().state(),
             v1::DeliveryState::Delivered
         );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_comes_back_sends_nothing_that_was_settled_while_it_was_away() {
-    let mut world = World::three().await;
-    world.receiver.name_senders();
-    let away = world.cluster.follower().await;
-    let hook = world
-        .webhook_owned_by(away, "acme", Behaviour::hold(), |_| {})
+async fn restarted_node_resends_no_finished_deliveries() {
+    let mut env = TestEnv::start_three_nodes().await;
+    env.receiver.record_senders();
+    let away = env.cluster.follower().await;
+    let hook = env
+        .create_webhook_owned_by(away, "acme", ResponseScript::hold_until_released(), |_| {})
         .await;
-    let load = Load::start(
-        world.cluster.apis(),
-        World::plan("away", std::slice::from_ref(&hook), 200),
+    let load = LoadGenerator::start(
+        env.cluster.apis(),
+        TestEnv::load_plan("away", std::slice::from_ref(&hook), 200),
     );
-    let acknowledged = load.finish(SOON).await.unwrap();
+    let acknowledged = load.finish(WAIT_TIMEOUT).await.unwrap();
 
     // Kill the follower while its queue holds deliveries. The other nodes complete them before it restarts.
-    world.cluster.kill(away);
-    world.receiver.script(&hook.path, Behaviour::default());
-    world.arrived(&hook, 200).await;
-    let before = world.receiver.count(&hook.path);
-    world.cluster.restart(away);
-    let back = world.cluster.node(away).process().pid();
-    world.cluster.ready().await;
-    world.cluster.level().await;
-    let marker = world
-        .webhook_owned_by(away, "marker", Behaviour::default(), |_| {})
+    env.cluster.kill(away);
+    env.receiver.set_script(&hook.path, ResponseScript::default());
+    env.wait_for_events(&hook, 200).await;
+    let before = env.receiver.request_count(&hook.path);
+    env.cluster.restart(away);
+    let restarted_pid = env.cluster.node(away).process().pid();
+    env.cluster.wait_until_ready().await;
+    env.cluster.wait_until_applied().await;
+    let marker = env
+        .create_webhook_owned_by(away, "marker", ResponseScript::default(), |_| {})
         .await;
-    let after = Load::start(
-        world.cluster.apis(),
-        World::plan("marker", std::slice::from_ref(&marker), 20),
+    let after = LoadGenerator::start(
+        env.cluster.apis(),
+        TestEnv::load_plan("marker", std::slice::from_ref(&marker), 20),
     );
-    after.finish(SOON).await.unwrap();
-    world.arrived(&marker, 20).await;
+    after.finish(WAIT_TIMEOUT).await.unwrap();
+    env.wait_for_events(&marker, 20).await;
 
     assert!(
-        world
-            .receiver
+        env.receiver
             .requests_to(&marker.path)
             .iter()
-            .any(|request| request.sender == Some(back))
+            .any(|request| request.sender == Some(restarted_pid))
     );
-    assert_eq!(world.receiver.count(&hook.path), before);
-    let audit = world.audit(&world.api(), &acknowledged).await;
+    assert_eq!(env.receiver.request_count(&hook.path), before);
+    let audit = env.audit_deliveries(&env.api(), &acknowledged).await;
     audit.assert_clean();
     assert_eq!((audit.delivered, audit.duplicates), (200, 0));
 }

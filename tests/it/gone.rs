@@ -1,19 +1,21 @@
 //! When a receiver responds with 410, only its own destination is disabled.
 
 use harness::api_client::{event, linearizable};
-use harness::behaviour::{Answer, Behaviour};
 use harness::eventually::eventually;
+use harness::response_script::{ResponseScript, ScriptedResponse};
 use pushrail_api::v1;
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_disabled_destination_rests_until_it_is_resumed() {
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "orders", Behaviour::first(1, 410)).await;
-    let api = world.api();
+async fn disabled_destination_gets_nothing_until_resumed() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "orders", ResponseScript::fail_first(1, 410))
+        .await;
+    let api = env.api();
     let dead = api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
-    eventually("the destination is disabled", SOON, || async {
+    eventually("the destination is disabled", WAIT_TIMEOUT, || async {
         let destination = api
             .destination("acme", "orders")
             .await
@@ -24,15 +26,17 @@ async fn a_disabled_destination_rests_until_it_is_resumed() {
     })
     .await;
 
-    world.receiver.script(&hook.path, Behaviour::default());
+    env.receiver.set_script(&hook.path, ResponseScript::default());
     let waiting = api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
-    let marker = world.webhook("acme", "marker", Behaviour::default()).await;
+    let marker = env
+        .create_webhook("acme", "marker", ResponseScript::default())
+        .await;
     api.publish(event("acme", "marker.made", "{}")).await.unwrap();
-    world.arrived(&marker, 1).await;
+    env.wait_for_events(&marker, 1).await;
     let held = api.explain("acme", &waiting.event, linearizable()).await.unwrap();
-    let before = world.receiver.count(&hook.path);
+    let before = env.receiver.request_count(&hook.path);
     api.resume("acme", "orders").await.unwrap();
-    let taken = world.arrived(&hook, 1).await;
+    let accepted = env.wait_for_events(&hook, 1).await;
 
     assert_eq!(before, 1);
     assert!(
@@ -42,25 +46,31 @@ async fn a_disabled_destination_rests_until_it_is_resumed() {
         ),
         "{held:?}"
     );
-    assert_eq!(taken.keys().collect::<Vec<_>>(), [&waiting.event]);
-    let letters = api.dead_letters_of("acme", "orders").await.unwrap();
+    assert_eq!(accepted.keys().collect::<Vec<_>>(), [&waiting.event]);
+    let dead_letters = api.list_dead_letters("acme", "orders").await.unwrap();
     assert_eq!(
-        letters.iter().map(|letter| &letter.event).collect::<Vec<_>>(),
+        dead_letters
+            .iter()
+            .map(|dead_letter| &dead_letter.event)
+            .collect::<Vec<_>>(),
         [&dead.event]
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_old_address_that_is_gone_does_not_disable_the_new_one() {
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "orders", Behaviour::default()).await;
-    world
-        .receiver
-        .script(&hook.path, Behaviour::of(|_| Answer::Hold(410)));
-    let api = world.api();
+async fn http_410_from_old_url_does_not_disable_new_url() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    env.receiver.set_script(
+        &hook.path,
+        ResponseScript::from_fn(|_| ScriptedResponse::Hold(410)),
+    );
+    let api = env.api();
     let lost = api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
-    eventually("the old address is asked", SOON, || async {
-        (world.receiver.count(&hook.path) == 1)
+    eventually("the old address is asked", WAIT_TIMEOUT, || async {
+        (env.receiver.request_count(&hook.path) == 1)
             .then_some(())
             .ok_or("not yet".to_owned())
     })
@@ -70,17 +80,17 @@ async fn an_old_address_that_is_gone_does_not_disable_the_new_one() {
         tenant: "acme".to_owned(),
         destination: "orders".to_owned(),
         version: 1,
-        settings: Some(format!(r#"{{"url":"{}"}}"#, world.receiver.url("/new"))),
+        settings: Some(format!(r#"{{"url":"{}"}}"#, env.receiver.url("/new"))),
         ..v1::UpdateDestinationRequest::default()
     };
     api.destinations().update(moved).await.unwrap();
-    world.receiver.release();
-    eventually("the old address's answer is on record", SOON, || async {
-        let letters = api.dead_letters_of("acme", "orders").await;
-        let letters = letters.map_err(|status| status.to_string())?;
-        letters
+    env.receiver.release_held();
+    eventually("the old address's answer is on record", WAIT_TIMEOUT, || async {
+        let dead_letters = api.list_dead_letters("acme", "orders").await;
+        let dead_letters = dead_letters.map_err(|status| status.to_string())?;
+        dead_letters
             .iter()
-            .any(|letter| letter.event == lost.event)
+            .any(|dead_letter| dead_letter.event == lost.event)
             .then_some(())
             .ok_or("not yet".to_owned())
     })

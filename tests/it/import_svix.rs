@@ -9,28 +9,28 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
-use harness::behaviour::Behaviour;
-use harness::cluster::Shape;
+use harness::cluster::ClusterOptions;
 use harness::eventually::eventually;
+use harness::response_script::ResponseScript;
 use serde_json::{Value, json};
 use standardwebhooks::Webhook;
 use tokio::net::TcpListener;
 
-use crate::terminal::{Terminal, has};
-use crate::world::{SOON, World};
+use crate::terminal::{CliTerminal, assert_contains};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 const TOKEN: &str = "testsk_mock";
 const SECRET: &str = "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYX";
 
 /// The mock server. It returns lists in pages of two, and throttles its first request.
 #[derive(Default)]
-struct Svix {
+struct MockSvix {
     /// The resources by their paths below `/api/v1/`. An array is served as a list.
     resources: Mutex<BTreeMap<String, Value>>,
     has_throttled: AtomicBool,
 }
 
-impl Svix {
+impl MockSvix {
     fn put(&self, path: &str, resource: Value) {
         self.resources.lock().unwrap().insert(path.to_owned(), resource);
     }
@@ -42,7 +42,7 @@ impl Svix {
     }
 
     /// Adds an application with the ID `app_{name}`.
-    fn application(&self, name: &str, uid: Option<&str>) {
+    fn add_application(&self, name: &str, uid: Option<&str>) {
         let application =
             json!({ "id": format!("app_{name}"), "uid": uid, "name": name, "metadata": { "plan": "pro" } });
         self.put(&format!("app/{name}"), application.clone());
@@ -51,8 +51,8 @@ impl Svix {
     }
 
     /// Adds an endpoint with the UID `name` and the ID `ep_{name}`. `fields` replace the endpoint's defaults.
-    fn endpoint(&self, world: &World, application: &str, name: &str, fields: &Value) {
-        let url = world.receiver.url(&format!("/{name}"));
+    fn add_endpoint(&self, env: &TestEnv, application: &str, name: &str, fields: &Value) {
+        let url = env.receiver.url(&format!("/{name}"));
         let mut endpoint = json!({
             "id": format!("ep_{name}"), "uid": name, "url": url, "description": "", "disabled": false,
             "eventTypes": null, "channels": null, "throttleRate": null, "metadata": {},
@@ -71,7 +71,7 @@ impl Svix {
     }
 }
 
-async fn respond(State(svix): State<Arc<Svix>>, uri: Uri, headers: HeaderMap) -> Response {
+async fn respond(State(svix): State<Arc<MockSvix>>, uri: Uri, headers: HeaderMap) -> Response {
     if headers["authorization"] != format!("Bearer {TOKEN}").as_str() {
         return StatusCode::UNAUTHORIZED.into_response();
     }
@@ -93,13 +93,13 @@ async fn respond(State(svix): State<Arc<Svix>>, uri: Uri, headers: HeaderMap) ->
 }
 
 /// Starts a node and a mock that has the application `acme`. Also returns the command that imports from the mock.
-async fn start() -> (World, Terminal, Arc<Svix>, String) {
-    let mut world = World::of(Shape::three().nodes(1)).await;
-    let terminal = Terminal::of(&mut world);
-    std::fs::write(world.cluster.directory().join("token"), format!("{TOKEN}\n")).unwrap();
-    let svix = Arc::new(Svix::default());
+async fn start_with_mock() -> (TestEnv, CliTerminal, Arc<MockSvix>, String) {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let terminal = CliTerminal::new(&mut env);
+    std::fs::write(env.cluster.directory().join("token"), format!("{TOKEN}\n")).unwrap();
+    let svix = Arc::new(MockSvix::default());
     svix.put("event-type", json!([]));
-    svix.application("acme", Some("acme"));
+    svix.add_application("acme", Some("acme"));
 
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -109,38 +109,38 @@ async fn start() -> (World, Terminal, Arc<Svix>, String) {
     tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
     let import =
         format!("NO_PROXY=127.0.0.1 pushrail import svix --from http://{address} --token-file token");
-    (world, terminal, svix, import)
+    (env, terminal, svix, import)
 }
 
 /// Runs an import, and returns its results by their IDs.
-fn results(terminal: &Terminal, line: &str, code: i32) -> Value {
-    let output = terminal.output(&format!("{line} -o json"));
+fn run_import(terminal: &CliTerminal, line: &str, code: i32) -> Value {
+    let output = terminal.run(&format!("{line} -o json"));
     assert_eq!(output.status.code(), Some(code), "{output:?}");
     assert!(!format!("{output:?}").contains(SECRET), "{output:?}");
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
     let results = report["results"].as_array().unwrap().iter();
     Value::Object(
         results
-            .map(|one| (one["id"].as_str().unwrap().to_owned(), one.clone()))
+            .map(|result| (result["id"].as_str().unwrap().to_owned(), result.clone()))
             .collect(),
     )
 }
 
 /// Publishes an event, and returns its number of deliveries.
-fn deliveries(terminal: &Terminal, flags: &str) -> u64 {
+fn publish_and_count_deliveries(terminal: &CliTerminal, flags: &str) -> u64 {
     let line = format!("pushrail publish --data '{{\"total\":12}}' {flags} -o json");
-    serde_json::from_str::<Value>(&terminal.runs(&line)).unwrap()["deliveries"]
+    serde_json::from_str::<Value>(&terminal.run_ok(&line)).unwrap()["deliveries"]
         .as_u64()
         .unwrap()
 }
 
-fn changes(terminal: &Terminal) -> String {
-    terminal.runs("env -u PUSHRAIL_TENANT pushrail changes list --all -o name")
+fn list_changes(terminal: &CliTerminal) -> String {
+    terminal.run_ok("env -u PUSHRAIL_TENANT pushrail changes list --all -o name")
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_imported_endpoint_gets_the_requests_that_svix_would_send() {
-    let (world, terminal, svix, import) = start().await;
+async fn imported_endpoint_gets_svix_compatible_requests() {
+    let (env, terminal, svix, import) = start_with_mock().await;
     let schemas =
         json!({ "9": { "type": "string" }, "10": { "type": "object", "examples": [{ "total": 1 }] } });
     svix.append(
@@ -148,35 +148,40 @@ async fn an_imported_endpoint_gets_the_requests_that_svix_would_send() {
         json!({ "name": "order.paid", "description": "Paid.", "schemas": schemas }),
     );
     let subscription = json!({ "eventTypes": ["order.paid", "order.sent"], "channels": ["eu", "us"] });
-    svix.endpoint(&world, "acme", "orders", &subscription);
-    svix.endpoint(&world, "acme", "off", &json!({ "disabled": true }));
-    svix.endpoint(
-        &world,
+    svix.add_endpoint(&env, "acme", "orders", &subscription);
+    svix.add_endpoint(&env, "acme", "off", &json!({ "disabled": true }));
+    svix.add_endpoint(
+        &env,
         "acme",
         "invoices",
         &json!({ "eventTypes": ["invoice.sent"], "throttleRate": 5 }),
     );
-    world.receiver.script("/orders", Behaviour::first(1, 404));
+    env.receiver
+        .set_script("/orders", ResponseScript::fail_first(1, 404));
 
-    let before = changes(&terminal);
-    let planned = results(&terminal, &format!("{import} --dry-run"), 0);
-    assert_eq!(changes(&terminal), before);
-    assert_eq!(results(&terminal, &import, 0), planned);
-    terminal.runs("pushrail destinations update orders --retry-waits 100ms");
+    let before = list_changes(&terminal);
+    let planned = run_import(&terminal, &format!("{import} --dry-run"), 0);
+    assert_eq!(list_changes(&terminal), before);
+    assert_eq!(run_import(&terminal, &import, 0), planned);
+    terminal.run_ok("pushrail destinations update orders --retry-waits 100ms");
 
-    for unwanted in [
+    for unmatched in [
         "--type order.paid",
         "--type order.paid --attribute channels=eu-west",
         "--type order.lost --attribute channels=eu",
     ] {
-        assert_eq!(deliveries(&terminal, unwanted), 0, "{unwanted}");
+        assert_eq!(
+            publish_and_count_deliveries(&terminal, unmatched),
+            0,
+            "{unmatched}"
+        );
     }
     assert_eq!(
-        deliveries(&terminal, "--type order.sent --attribute channels=asia,us"),
+        publish_and_count_deliveries(&terminal, "--type order.sent --attribute channels=asia,us"),
         1
     );
-    let request = eventually("a retry after the status 404", SOON, || async {
-        let requests = world.receiver.requests_to("/orders");
+    let request = eventually("a retry after the status 404", WAIT_TIMEOUT, || async {
+        let requests = env.receiver.requests_to("/orders");
         requests
             .into_iter()
             .nth(1)
@@ -192,36 +197,36 @@ async fn an_imported_endpoint_gets_the_requests_that_svix_would_send() {
         .verify(&request.body, &standard)
         .unwrap();
     assert_eq!(request.headers["x-shop"], "7");
-    has(
-        &terminal.runs("pushrail destinations get invoices -o json"),
+    assert_contains(
+        &terminal.run_ok("pushrail destinations get invoices -o json"),
         r#""rate_limit": 5"#,
     );
-    has(
-        &terminal.runs("pushrail tenants get acme -o json"),
+    assert_contains(
+        &terminal.run_ok("pushrail tenants get acme -o json"),
         r#""plan": "pro""#,
     );
-    has(
-        &terminal.runs("pushrail event-types get order.paid -o json"),
+    assert_contains(
+        &terminal.run_ok("pushrail event-types get order.paid -o json"),
         r#""total": 1"#,
     );
-    terminal.runs("pushrail routes enable ep_off");
-    assert_eq!(deliveries(&terminal, "--type invoice.sent"), 2);
+    terminal.run_ok("pushrail routes enable ep_off");
+    assert_eq!(publish_and_count_deliveries(&terminal, "--type invoice.sent"), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_second_run_adds_what_is_new_and_undoes_no_change() {
-    let (world, terminal, svix, import) = start().await;
-    svix.application("globex", Some("globex"));
-    svix.application("initech", None);
+async fn reimport_adds_new_items_and_keeps_edits() {
+    let (env, terminal, svix, import) = start_with_mock().await;
+    svix.add_application("globex", Some("globex"));
+    svix.add_application("initech", None);
     for name in ["order.paid", "order.sent"] {
         svix.append("event-type", json!({ "name": name, "description": "From Svix." }));
     }
     for name in ["moved", "deleted", "unrouted", "off"] {
-        svix.endpoint(&world, "acme", name, &json!({}));
+        svix.add_endpoint(&env, "acme", name, &json!({}));
     }
-    let first = results(&terminal, &format!("{import} --app acme --app globex"), 0);
+    let first = run_import(&terminal, &format!("{import} --app acme --app globex"), 0);
     assert_eq!(first["app_initech"], Value::Null);
-    terminal.runs(&format!(
+    terminal.run_ok(&format!(
         "pushrail destinations update moved --url {}
          pushrail destinations delete deleted --yes
          pushrail routes delete ep_unrouted --yes
@@ -229,56 +234,56 @@ async fn a_second_run_adds_what_is_new_and_undoes_no_change() {
          pushrail tenants delete globex --yes
          pushrail event-types update order.paid --description Edited.
          pushrail event-types delete order.sent --yes",
-        world.receiver.url("/elsewhere")
+        env.receiver.url("/elsewhere")
     ));
 
-    let before = changes(&terminal);
-    let second = results(&terminal, &format!("{import} --app acme --app globex"), 0);
-    assert_eq!(changes(&terminal), before);
+    let before = list_changes(&terminal);
+    let second = run_import(&terminal, &format!("{import} --app acme --app globex"), 0);
+    assert_eq!(list_changes(&terminal), before);
     for id in ["order.sent", "globex", "acme/deleted"] {
         assert_eq!(second[id]["outcome"], "deleted", "{id}");
     }
 
     // An interrupted import leaves a destination that has its label but no route.
-    svix.endpoint(&world, "acme", "half", &json!({}));
-    let url = world.receiver.url("/half");
-    terminal.runs(&format!(
+    svix.add_endpoint(&env, "acme", "half", &json!({}));
+    let url = env.receiver.url("/half");
+    terminal.run_ok(&format!(
         "pushrail destinations create half --url {url} --label svix_id=ep_half"
     ));
-    svix.endpoint(&world, "acme", "new", &json!({}));
+    svix.add_endpoint(&env, "acme", "new", &json!({}));
     assert_eq!(
-        terminal.runs(&format!("{import} -o name")).trim(),
+        terminal.run_ok(&format!("{import} -o name")).trim(),
         "app_initech\nacme/half\nacme/new"
     );
-    assert_eq!(deliveries(&terminal, "--type order.paid"), 3);
+    assert_eq!(publish_and_count_deliveries(&terminal, "--type order.paid"), 3);
     assert_eq!(
         terminal
-            .runs(&format!("{import} --recreate-deleted -o name"))
+            .run_ok(&format!("{import} --recreate-deleted -o name"))
             .trim(),
         "order.sent\nglobex\nacme/deleted\nacme/unrouted"
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_cannot_be_moved_is_listed_and_stays_switched_off() {
-    let (world, terminal, svix, import) = start().await;
+async fn unsupported_endpoints_are_listed_and_inactive() {
+    let (env, terminal, svix, import) = start_with_mock().await;
     let long = "x".repeat(129);
     svix.append(
         "event-type",
         json!({ "name": "beta.launched", "featureFlag": "beta" }),
     );
-    svix.application("long", Some(&long));
-    svix.endpoint(&world, "long", "inner", &json!({}));
-    svix.endpoint(&world, "acme", "long", &json!({ "uid": long }));
-    svix.endpoint(&world, "acme", "ftp", &json!({ "url": "ftp://127.0.0.1/hook" }));
-    let url = world.receiver.url(&format!("/{}", "x".repeat(20_000)));
-    svix.endpoint(&world, "acme", "wide", &json!({ "url": url }));
+    svix.add_application("long", Some(&long));
+    svix.add_endpoint(&env, "long", "inner", &json!({}));
+    svix.add_endpoint(&env, "acme", "long", &json!({ "uid": long }));
+    svix.add_endpoint(&env, "acme", "ftp", &json!({ "url": "ftp://127.0.0.1/hook" }));
+    let url = env.receiver.url(&format!("/{}", "x".repeat(20_000)));
+    svix.add_endpoint(&env, "acme", "wide", &json!({ "url": url }));
     // These types need one route more than a tenant can have.
     let mut types: Vec<String> = (0..256 * 256).map(|number| format!("a{number}")).collect();
     types.push("order.paid".to_owned());
-    svix.endpoint(&world, "acme", "many", &json!({ "eventTypes": types }));
+    svix.add_endpoint(&env, "acme", "many", &json!({ "eventTypes": types }));
     for name in ["withheld", "ed25519", "oauth", "script", "taken", "fine"] {
-        svix.endpoint(&world, "acme", name, &json!({}));
+        svix.add_endpoint(&env, "acme", name, &json!({}));
     }
     let part = |path: &str, resource: Value| svix.put(&format!("app/app_acme/endpoint/{path}"), resource);
     part(
@@ -294,15 +299,15 @@ async fn what_cannot_be_moved_is_listed_and_stays_switched_off() {
         "ep_script/transformation",
         json!({ "enabled": true, "code": "function handler(webhook) {" }),
     );
-    let url = world.receiver.url("/taken");
-    terminal.runs(&format!(
+    let url = env.receiver.url("/taken");
+    terminal.run_ok(&format!(
         "pushrail tenants create acme; pushrail destinations create taken --url {url}"
     ));
 
-    let first = results(&terminal, &import, 7);
-    let again = terminal.exits(7, &import);
+    let first = run_import(&terminal, &import, 7);
+    let again = terminal.run_expecting_code(7, &import);
 
-    for (id, outcome, words) in [
+    for (id, outcome, expected) in [
         ("acme/withheld", "created", "header `Authorization`"),
         ("acme/ed25519", "created", "Ed25519"),
         ("acme/oauth", "created", "OAuth"),
@@ -317,19 +322,22 @@ async fn what_cannot_be_moved_is_listed_and_stays_switched_off() {
     ] {
         assert_eq!(first[id]["outcome"], outcome, "{id}");
         assert_eq!(first[id]["switched_off"], outcome == "created", "{id}");
-        has(&first[id]["problems"].to_string(), words);
-        has(&again, words);
+        assert_contains(&first[id]["problems"].to_string(), expected);
+        assert_contains(&again, expected);
     }
-    assert_eq!(deliveries(&terminal, "--type order.paid"), 1);
-    assert_eq!(deliveries(&terminal, "--type order.paid --tenant app_long"), 0);
-    let unknown = terminal.exits(3, &format!("{import} --app nobody"));
-    has(&unknown, "/api/v1/app/nobody");
-    has(
-        &terminal.exits(2, &format!("{import} --header-prefix svix")),
+    assert_eq!(publish_and_count_deliveries(&terminal, "--type order.paid"), 1);
+    assert_eq!(
+        publish_and_count_deliveries(&terminal, "--type order.paid --tenant app_long"),
+        0
+    );
+    let unknown = terminal.run_expecting_code(3, &format!("{import} --app nobody"));
+    assert_contains(&unknown, "/api/v1/app/nobody");
+    assert_contains(
+        &terminal.run_expecting_code(2, &format!("{import} --header-prefix svix")),
         "--header-prefix",
     );
-    has(
-        &terminal.exits(4, &format!("echo wrong > token; {import}")),
+    assert_contains(
+        &terminal.run_expecting_code(4, &format!("echo wrong > token; {import}")),
         "401",
     );
 }

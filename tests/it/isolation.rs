@@ -2,72 +2,72 @@
 
 use std::time::{Duration, Instant};
 
-use harness::behaviour::Behaviour;
 use harness::eventually::eventually;
-use harness::load::Load;
+use harness::load::LoadGenerator;
+use harness::response_script::ResponseScript;
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_destination_that_hangs_holds_up_no_other_of_the_same_owner() {
-    let mut world = World::three().await;
-    let owner = world.cluster.follower().await;
-    let hanging = world
-        .webhook_owned_by(owner, "acme", Behaviour::hold(), |_| {})
+async fn hanging_destination_does_not_block_others() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let owner = env.cluster.follower().await;
+    let hanging = env
+        .create_webhook_owned_by(owner, "acme", ResponseScript::hold_until_released(), |_| {})
         .await;
-    let healthy = world
-        .webhook_owned_by(owner, "globex", Behaviour::default(), |_| {})
+    let healthy = env
+        .create_webhook_owned_by(owner, "globex", ResponseScript::default(), |_| {})
         .await;
-    let stuck = Load::start(
-        world.cluster.apis(),
-        World::plan("stuck", std::slice::from_ref(&hanging), 1000),
+    let stuck = LoadGenerator::start(
+        env.cluster.apis(),
+        TestEnv::load_plan("stuck", std::slice::from_ref(&hanging), 1000),
     );
-    stuck.finish(SOON).await.unwrap();
-    eventually("it is as full as it may be", SOON, || async {
-        let count = world.receiver.count(&hanging.path);
+    stuck.finish(WAIT_TIMEOUT).await.unwrap();
+    eventually("it is as full as it may be", WAIT_TIMEOUT, || async {
+        let count = env.receiver.request_count(&hanging.path);
         (count >= 16).then_some(()).ok_or(format!("{count} requests"))
     })
     .await;
 
-    let began = Instant::now();
-    let load = Load::start(
-        world.cluster.apis(),
-        World::plan("healthy", std::slice::from_ref(&healthy), 300),
+    let started_at = Instant::now();
+    let load = LoadGenerator::start(
+        env.cluster.apis(),
+        TestEnv::load_plan("healthy", std::slice::from_ref(&healthy), 300),
     );
-    load.finish(SOON).await.unwrap();
-    world.arrived(&healthy, 300).await;
-    let took = began.elapsed();
+    load.finish(WAIT_TIMEOUT).await.unwrap();
+    env.wait_for_events(&healthy, 300).await;
+    let took = started_at.elapsed();
 
     // An attempt to the hanging destination may take 20 s. Finishing within 10 s shows that the healthy destination did
     // not wait for such an attempt.
     assert!(took < Duration::from_secs(10), "{took:?}");
-    assert_eq!(world.receiver.most_at_once(&hanging.path), 16);
-    assert!(world.receiver.most_at_once(&healthy.path) <= 16);
-    world.receiver.release();
-    let taken = world.arrived(&hanging, 1000).await;
-    assert_eq!(taken.len(), 1000);
+    assert_eq!(env.receiver.peak_concurrency(&hanging.path), 16);
+    assert!(env.receiver.peak_concurrency(&healthy.path) <= 16);
+    env.receiver.release_held();
+    let accepted = env.wait_for_events(&hanging, 1000).await;
+    assert_eq!(accepted.len(), 1000);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_destination_gets_no_more_at_a_time_than_it_is_set_to_take() {
-    let mut world = World::three().await;
-    let slow = Behaviour::slow(Duration::from_millis(30));
-    let narrow = world
-        .webhook_with("acme", "narrow", slow.clone(), |hook| hook.concurrency = 3)
+async fn destination_concurrency_limit_is_enforced() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let slow = ResponseScript::respond_after(Duration::from_millis(30));
+    let narrow = env
+        .create_webhook_with("acme", "narrow", slow.clone(), |hook| hook.concurrency = 3)
         .await;
-    let wide = world
-        .webhook_with("acme", "wide", slow, |hook| hook.concurrency = 40)
+    let wide = env
+        .create_webhook_with("acme", "wide", slow, |hook| hook.concurrency = 40)
         .await;
 
-    let plan = World::plan("both", &[narrow.clone(), wide.clone()], 400);
-    Load::start(world.cluster.apis(), plan)
-        .finish(SOON)
+    let plan = TestEnv::load_plan("both", &[narrow.clone(), wide.clone()], 400);
+    LoadGenerator::start(env.cluster.apis(), plan)
+        .finish(WAIT_TIMEOUT)
         .await
         .unwrap();
-    world.arrived(&narrow, 200).await;
-    world.arrived(&wide, 200).await;
+    env.wait_for_events(&narrow, 200).await;
+    env.wait_for_events(&wide, 200).await;
 
-    assert_eq!(world.receiver.most_at_once(&narrow.path), 3);
-    let most = world.receiver.most_at_once(&wide.path);
-    assert!((4..=40).contains(&most), "{most} at once");
+    assert_eq!(env.receiver.peak_concurrency(&narrow.path), 3);
+    let peak = env.receiver.peak_concurrency(&wide.path);
+    assert!((4..=40).contains(&peak), "{peak} at once");
 }

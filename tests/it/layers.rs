@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-use crate::tidy::{none, root, with_extension};
+use crate::tidy::{assert_no_violations, read_files_with_extension, repo_root};
 
 #[test]
-fn no_arrow_between_crates_points_up_or_sideways() {
+fn crate_dependencies_follow_layer_order() {
     // The crates that each crate may depend on, as in section 2 of architecture.md. The second list has the additional
     // crates that only its tests may use.
     let allowed: BTreeMap<&str, (&[&str], &[&str])> = BTreeMap::from([
@@ -59,7 +59,7 @@ fn no_arrow_between_crates_points_up_or_sideways() {
             .map(str::to_owned)
             .collect()
     };
-    let workspace: toml::Table = fs::read_to_string(root().join("Cargo.toml"))
+    let workspace: toml::Table = fs::read_to_string(repo_root().join("Cargo.toml"))
         .unwrap()
         .parse()
         .unwrap();
@@ -76,7 +76,7 @@ fn no_arrow_between_crates_points_up_or_sideways() {
         let (uses, tests_use) = allowed
             .get(crate_dir)
             .unwrap_or_else(|| panic!("{crate_dir} is not in the table"));
-        let text = fs::read_to_string(root().join(crate_dir).join("Cargo.toml")).unwrap();
+        let text = fs::read_to_string(repo_root().join(crate_dir).join("Cargo.toml")).unwrap();
         let manifest: toml::Table = text.parse().unwrap();
         for name in ours(manifest.get("dependencies")) {
             if !uses.contains(&name.as_str()) {
@@ -90,11 +90,11 @@ fn no_arrow_between_crates_points_up_or_sideways() {
             }
         }
     }
-    none("arrows", broken);
+    assert_no_violations("arrows", broken);
 }
 
 #[test]
-fn a_module_of_the_node_uses_only_modules_below_it() {
+fn module_imports_follow_layer_order() {
     // The modules of each crate from the lowest layer to the highest, as in architecture.md.
     let core = "text_file config telemetry metrics traces keyring issuer readiness convert transform shards delivery \
                 gauges operations upkeep notices sign_on auth admission grpc http probes console_backend \
@@ -129,7 +129,7 @@ fn raft_modules_import_only_lower_layers() {
 /// higher module that it imports. An unused exception fails the check.
 fn check_module_order(folder: &str, order: &str, exceptions: &[(&str, &str)]) {
     let rank = |module: &str| order.split(' ').position(|name| name == module);
-    let sources = with_extension("rs");
+    let sources = read_files_with_extension("rs");
     let mut upward = BTreeSet::new();
     for (path, text) in &sources {
         let Some(file) = path.strip_prefix(folder) else {
@@ -140,17 +140,18 @@ fn check_module_order(folder: &str, order: &str, exceptions: &[(&str, &str)]) {
             continue;
         }
         assert!(rank(module).is_some(), "{path}: add its module to the order");
-        let higher = modules_named(text, file.split('/').count()).filter(|used| rank(used) > rank(module));
+        let higher =
+            referenced_modules(text, file.split('/').count()).filter(|used| rank(used) > rank(module));
         upward.extend(higher.map(|used| (file, used)));
     }
 
     let allowed: BTreeSet<_> = exceptions.iter().copied().collect();
     let describe = |(file, used): &(&str, &str)| format!("{folder}{file} → {used}");
-    none(
+    assert_no_violations(
         "imports from a higher module",
         upward.difference(&allowed).map(describe).collect(),
     );
-    none(
+    assert_no_violations(
         "exceptions that are no longer needed",
         allowed.difference(&upward).map(describe).collect(),
     );
@@ -158,7 +159,7 @@ fn check_module_order(folder: &str, order: &str, exceptions: &[(&str, &str)]) {
 
 /// Returns the top-level modules that a source file refers to. `depth` is the file's depth below the crate root, which
 /// is the number of `super::` segments that lead to the root.
-fn modules_named(text: &str, depth: usize) -> impl Iterator<Item = &str> {
+fn referenced_modules(text: &str, depth: usize) -> impl Iterator<Item = &str> {
     let parents = "super::".repeat(depth);
     let paths = text.split("crate::").skip(1);
     let paths: Vec<&str> = paths.chain(text.split(&parents).skip(1)).collect();

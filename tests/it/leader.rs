@@ -2,53 +2,60 @@
 
 use std::time::Duration;
 
-use harness::api_client::local;
-use harness::behaviour::Behaviour;
-use harness::load::{Load, longest_pause};
+use harness::api_client::local_consistency;
+use harness::load::{LoadGenerator, longest_pause};
+use harness::response_script::ResponseScript;
 
-use crate::replicas::same_state_everywhere;
-use crate::world::{SOON, World};
+use crate::replicas::assert_replicas_identical;
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_killed_in_mid_stream_loses_nothing_acknowledged() {
-    let mut world = World::three().await;
+async fn leader_crash_loses_no_acknowledged_events() {
+    let mut env = TestEnv::start_three_nodes().await;
     for tenant in ["acme", "globex", "initech", "umbrella"] {
-        world.webhook(tenant, "orders", Behaviour::default()).await;
-        world.webhook(tenant, "flaky", Behaviour::first(1, 500)).await;
+        env.create_webhook(tenant, "orders", ResponseScript::default())
+            .await;
+        env.create_webhook(tenant, "flaky", ResponseScript::fail_first(1, 500))
+            .await;
     }
-    let leader = world.cluster.leader().await;
-    let term = world.api().status().await.unwrap().term;
+    let leader = env.cluster.leader().await;
+    let term = env.api().status().await.unwrap().term;
 
-    let load = Load::start(
-        world.cluster.apis(),
-        World::plan("leader", &world.endpoints, 2000),
+    let load = LoadGenerator::start(
+        env.cluster.apis(),
+        TestEnv::load_plan("leader", &env.endpoints, 2000),
     );
-    let began = load.began();
-    load.reaches(600, SOON).await;
-    world.cluster.kill(leader);
-    load.reaches(1400, SOON).await;
-    world.cluster.restart(leader);
-    let acknowledged = load.finish(SOON).await.unwrap();
+    let started_at = load.started_at();
+    load.wait_for_acknowledged(600, WAIT_TIMEOUT).await;
+    env.cluster.kill(leader);
+    load.wait_for_acknowledged(1400, WAIT_TIMEOUT).await;
+    env.cluster.restart(leader);
+    let acknowledged = load.finish(WAIT_TIMEOUT).await.unwrap();
 
     assert_eq!(acknowledged.len(), 2000);
-    let pause = longest_pause(began, &acknowledged);
+    let pause = longest_pause(started_at, &acknowledged);
     assert!(pause < Duration::from_secs(4), "no acknowledgement for {pause:?}");
-    world.cluster.ready().await;
-    let follower = world.cluster.follower().await;
-    let audit = world.audit(&world.cluster.api(follower), &acknowledged).await;
+    env.cluster.wait_until_ready().await;
+    let follower = env.cluster.follower().await;
+    let audit = env
+        .audit_deliveries(&env.cluster.api(follower), &acknowledged)
+        .await;
     audit.assert_clean();
-    assert_eq!((audit.delivered, audit.dead_letters()), (2000, 0));
+    assert_eq!((audit.delivered, audit.dead_letter_count()), (2000, 0));
     // Half of the events fail once and are retried. The count can be lower, because attempts that the killed leader had
     // not yet recorded are lost.
     assert!((900..=1000).contains(&audit.retried), "{} retried", audit.retried);
-    assert!(world.api().status().await.unwrap().term > term);
+    assert!(env.api().status().await.unwrap().term > term);
 
     // The restarted node's own replica must also contain all attempts.
-    world.cluster.level().await;
-    let back = world.cluster.api(leader);
-    for one in acknowledged.iter().step_by(50) {
-        let story = back.explain(&one.tenant, &one.event, local()).await.unwrap();
-        assert_eq!(story.deliveries.len(), 1);
+    env.cluster.wait_until_applied().await;
+    let restarted = env.cluster.api(leader);
+    for acked in acknowledged.iter().step_by(50) {
+        let explanation = restarted
+            .explain(&acked.tenant, &acked.event, local_consistency())
+            .await
+            .unwrap();
+        assert_eq!(explanation.deliveries.len(), 1);
     }
-    same_state_everywhere(&mut world.cluster).await;
+    assert_replicas_identical(&mut env.cluster).await;
 }

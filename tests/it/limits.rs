@@ -18,27 +18,27 @@ use tokio::io::AsyncReadExt as _;
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
-use crate::browser::Browser;
-use crate::guarded::{ADMIN_KEY, Guarded, bearer, with_key};
-use crate::world::SOON;
+use crate::auth_node::{ADMIN_KEY, AuthenticatedNode, bearer_header, with_key};
+use crate::test_env::WAIT_TIMEOUT;
+use crate::web_client::WebClient;
 
 const KIB: usize = 1024;
 const MIB: usize = 1024 * KIB;
 /// How much a node's memory may grow during a test.
 const GROWTH_KIB_MAX: u64 = 300 * 1024;
 
-fn text(limit: usize) -> String {
+fn oversized_text(limit: usize) -> String {
     "a".repeat(10 * limit)
 }
 
-fn names(count: usize, value: &str) -> Value {
+fn object_with_fields(count: usize, value: &str) -> Value {
     (0..count)
         .map(|name| (format!("a{name}"), json!(value)))
         .collect()
 }
 
 /// Limits the node's memory, and returns its peak so far.
-fn cap_memory(node: &Guarded) -> u64 {
+fn cap_memory(node: &AuthenticatedNode) -> u64 {
     let cap = format!(
         "--data={}",
         (status_kib(node.pid, "VmData") + GROWTH_KIB_MAX) * 1024
@@ -52,11 +52,11 @@ fn cap_memory(node: &Guarded) -> u64 {
 
 /// Makes a call up to ten times, and returns the result of the first try that takes less than a second. One slow try is
 /// not a failure, because other tests may be loading the machine.
-async fn within_a_second<T>(case: &str, call: impl AsyncFn() -> T) -> T {
+async fn assert_fast_response<T>(case: &str, call: impl AsyncFn() -> T) -> T {
     for _ in 0..10 {
-        let began = Instant::now();
+        let started_at = Instant::now();
         let result = call().await;
-        if began.elapsed() < Duration::from_secs(1) {
+        if started_at.elapsed() < Duration::from_secs(1) {
             return result;
         }
     }
@@ -66,7 +66,7 @@ async fn within_a_second<T>(case: &str, call: impl AsyncFn() -> T) -> T {
 /// Returns raw requests, each with a string that its error must contain.
 fn oversized_requests(key: &str) -> Vec<(Vec<u8>, &'static str)> {
     let raw = |target: &str, headers: &str, body: &[u8]| {
-        let headers = format!("{}connection: close\r\n{headers}", bearer(key));
+        let headers = format!("{}connection: close\r\n{headers}", bearer_header(key));
         callers::raw_request(target, &headers, body.len(), body)
     };
     let post = |path: &str, body: Value| raw(&format!("POST /v1/{path}"), "", body.to_string().as_bytes());
@@ -98,24 +98,33 @@ fn oversized_requests(key: &str) -> Vec<(Vec<u8>, &'static str)> {
     );
     let cloud_events = "content-type: application/cloudevents-batch+json\r\n";
     vec![
-        (publish("event_type", json!(text(256))), "256"),
+        (publish("event_type", json!(oversized_text(256))), "256"),
         (publish("event_type", json!(["a"; 160].join("."))), "event_type"),
-        (publish("content_type", json!(text(256))), "256"),
-        (publish("idempotency_key", json!(text(256))), "256"),
-        (publish("ordering_key", json!(text(128))), "128"),
-        (publish("payload", json!(text(256 * KIB))), "262144"),
-        (publish("attributes", names(320, "")), "at most 32"),
-        (publish("attributes", json!({ text(64): "" })), "64"),
-        (publish("attributes", names(1, &text(512))), "512"),
-        (publish("attributes", names(32, &text(128))), "attributes"),
-        (publish("attributes", names(10_000, "")), "at most 32"),
+        (publish("content_type", json!(oversized_text(256))), "256"),
+        (publish("idempotency_key", json!(oversized_text(256))), "256"),
+        (publish("ordering_key", json!(oversized_text(128))), "128"),
+        (publish("payload", json!(oversized_text(256 * KIB))), "262144"),
+        (publish("attributes", object_with_fields(320, "")), "at most 32"),
+        (publish("attributes", json!({ oversized_text(64): "" })), "64"),
+        (
+            publish("attributes", object_with_fields(1, &oversized_text(512))),
+            "512",
+        ),
+        (
+            publish("attributes", object_with_fields(32, &oversized_text(128))),
+            "attributes",
+        ),
+        (
+            publish("attributes", object_with_fields(10_000, "")),
+            "at most 32",
+        ),
         (publish("deliver_at", json!("2999-01-01T00:00:00Z")), "30 days"),
         (raw(lines, "", line.repeat(5000).as_bytes()), "500"),
         (raw(lines, "", line.repeat(300_000).as_bytes()), "500"),
         (
             raw(
                 lines,
-                &format!("idempotency-key: {}\r\n", text(256)),
+                &format!("idempotency-key: {}\r\n", oversized_text(256)),
                 line.as_bytes(),
             ),
             "256",
@@ -128,20 +137,26 @@ fn oversized_requests(key: &str) -> Vec<(Vec<u8>, &'static str)> {
             ),
             "500",
         ),
-        (create("destination", json!(text(128))), "128"),
-        (create("request_id", json!(text(128))), "128"),
-        (create("description", json!(text(KIB))), "1024"),
-        (create("settings", json!({ "url": text(16 * KIB) })), "16384"),
-        (create("credential", json!({ "secret": text(16 * KIB) })), "16384"),
+        (create("destination", json!(oversized_text(128))), "128"),
+        (create("request_id", json!(oversized_text(128))), "128"),
+        (create("description", json!(oversized_text(KIB))), "1024"),
+        (
+            create("settings", json!({ "url": oversized_text(16 * KIB) })),
+            "16384",
+        ),
+        (
+            create("credential", json!({ "secret": oversized_text(16 * KIB) })),
+            "16384",
+        ),
         (
             create(
                 "settings",
-                with(names(1000, ""), "url", json!("http://127.0.0.1:1/")),
+                with(object_with_fields(1000, ""), "url", json!("http://127.0.0.1:1/")),
             ),
             "the first 20",
         ),
-        (create("transform", json!(text(32 * KIB))), "32768"),
-        (create("labels", names(320, "")), "at most 32"),
+        (create("transform", json!(oversized_text(32 * KIB))), "32768"),
+        (create("labels", object_with_fields(320, "")), "at most 32"),
         (create("concurrency", json!(2560)), "256"),
         (create("rate_limit", json!(10_000_000)), "1000000"),
         (create("retry", json!({ "explicit": vec!["1s"; 500] })), "50"),
@@ -149,7 +164,7 @@ fn oversized_requests(key: &str) -> Vec<(Vec<u8>, &'static str)> {
         (
             post(
                 "tenants/acme/routes",
-                json!({ "destination": "hook", "pattern": "a", "filter": text(32 * KIB) }),
+                json!({ "destination": "hook", "pattern": "a", "filter": oversized_text(32 * KIB) }),
             ),
             "32768",
         ),
@@ -171,12 +186,20 @@ fn oversized_requests(key: &str) -> Vec<(Vec<u8>, &'static str)> {
             "recursion limit",
         ),
         (
-            raw("GET /v1/kinds", &format!("a: {}\r\n", text(64 * KIB)), b""),
+            raw(
+                "GET /v1/kinds",
+                &format!("a: {}\r\n", oversized_text(64 * KIB)),
+                b"",
+            ),
             "431",
         ),
-        (declared(events, &bearer(key), 8 * MIB), "8388608"),
+        (declared(events, &bearer_header(key), 8 * MIB), "8388608"),
         (
-            declared("POST /v1/tenants/acme/destinations", &bearer(key), 512 * KIB),
+            declared(
+                "POST /v1/tenants/acme/destinations",
+                &bearer_header(key),
+                512 * KIB,
+            ),
             "524288",
         ),
         (
@@ -193,8 +216,8 @@ fn oversized_requests(key: &str) -> Vec<(Vec<u8>, &'static str)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ten_times_each_size_and_count_is_rejected_within_a_second() {
-    let node = Guarded::start().await;
+async fn rejects_oversized_input_within_one_second() {
+    let node = AuthenticatedNode::start().await;
     let requests = oversized_requests(&node.acme);
     let plain = event("acme", "a", "1");
     let crowded = v1::NewEvent {
@@ -216,14 +239,14 @@ async fn ten_times_each_size_and_count_is_rejected_within_a_second() {
     ];
     let before = cap_memory(&node);
 
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     let sending = async {
         for (request, expected) in &requests {
             let case = request[..request.len().min(400)].escape_ascii().to_string();
-            let response = within_a_second(&case, async || {
+            let response = assert_fast_response(&case, async || {
                 let mut response = String::new();
                 let mut stream = callers::connect_and_send(node.http, request).await.unwrap();
-                timeout(SOON, stream.read_to_string(&mut response))
+                timeout(WAIT_TIMEOUT, stream.read_to_string(&mut response))
                     .await
                     .expect(&case)
                     .unwrap();
@@ -234,15 +257,15 @@ async fn ten_times_each_size_and_count_is_rejected_within_a_second() {
                 && response.contains(expected)
                 && response.len() < 32 * KIB)
             {
-                wrong.push(format!("{case}\n{response:.600}\n"));
+                problems.push(format!("{case}\n{response:.600}\n"));
             }
         }
         for (events, expected) in &batches {
-            let status = within_a_second(expected, async || {
+            let status = assert_fast_response(expected, async || {
                 let request = v1::PublishBatchRequest {
                     events: events.clone(),
                 };
-                let mut publisher = node.world.api().publisher();
+                let mut publisher = node.env.api().publisher();
                 publisher
                     .publish_batch(with_key(request, &node.acme))
                     .await
@@ -254,12 +277,12 @@ async fn ten_times_each_size_and_count_is_rejected_within_a_second() {
     };
     node.while_publishing(sending).await;
 
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
     assert!(status_kib(node.pid, "VmHWM") < before + GROWTH_KIB_MAX);
 }
 
 /// Runs the calls concurrently until `rejected` of them have failed as overloaded. Returns the calls still in progress.
-async fn overload<F: Future<Output = Result<(), Status>>>(
+async fn call_until_overloaded<F: Future<Output = Result<(), Status>>>(
     calls: impl Iterator<Item = F>,
     rejected: usize,
 ) -> FuturesUnordered<F> {
@@ -273,10 +296,10 @@ async fn overload<F: Future<Output = Result<(), Status>>>(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_tenant_that_asks_for_ten_times_its_share_leaves_slots_to_others() {
-    let node = Guarded::start().await;
+async fn overloading_tenant_leaves_slots_for_others() {
+    let node = AuthenticatedNode::start().await;
     let before = cap_memory(&node);
-    let (api, globex) = (node.world.api(), Browser::new(node.http, &node.globex));
+    let (api, globex) = (node.env.api(), WebClient::new(node.http, &node.globex));
     // Send the test requests with the admin key, which is valid for every tenant.
     let test = async |_| {
         let request = v1::TestDestinationRequest {
@@ -300,22 +323,22 @@ async fn a_tenant_that_asks_for_ten_times_its_share_leaves_slots_to_others() {
     };
     let upload = callers::raw_request(
         "POST /v1/tenants/acme/events?type=a",
-        &bearer(&node.acme),
+        &bearer_header(&node.acme),
         8 * MIB,
         b"",
     );
 
     let overloading = async {
-        let tests = overload((0..160).map(test), 160 - 16).await;
+        let tests = call_until_overloaded((0..160).map(test), 160 - 16).await;
         let tested = globex
-            .ok("POST tenants/globex/destinations/hook:test", "{}")
+            .call_api_ok("POST tenants/globex/destinations/hook:test", "{}")
             .await;
         assert!(tested["failure"].is_null(), "{tested}");
         drop(tests);
 
-        let polls = overload((0..2560).map(poll), 2560 - 256).await;
+        let polls = call_until_overloaded((0..2560).map(poll), 2560 - 256).await;
         globex
-            .ok("GET tenants/globex/events?order=oldest_first&wait=1s", "")
+            .call_api_ok("GET tenants/globex/events?order=oldest_first&wait=1s", "")
             .await;
         drop(polls);
 
@@ -333,7 +356,7 @@ async fn a_tenant_that_asks_for_ten_times_its_share_leaves_slots_to_others() {
             .unwrap();
         assert!(status == 503 && head.contains("retry-after: 1"), "{head}");
         globex
-            .ok("POST tenants/globex/events?type=a", vec!["a"; 200 * KIB].concat())
+            .call_api_ok("POST tenants/globex/events?type=a", vec!["a"; 200 * KIB].concat())
             .await;
     };
     node.while_publishing(overloading).await;

@@ -6,32 +6,33 @@ use std::path::Path;
 use std::time::Duration;
 
 use harness::api_client::event;
-use harness::behaviour::Behaviour;
-use harness::cluster::Shape;
+use harness::cluster::ClusterOptions;
 use harness::eventually::eventually;
 use harness::http::get;
-use harness::tls::{Certificates, Secured};
+use harness::response_script::ResponseScript;
+use harness::tls::{TestCertificates, TlsPorts};
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 /// A metric's type and labels.
-type Figure = (String, BTreeSet<String>);
+type MetricSchema = (String, BTreeSet<String>);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_documented_metric_appears_and_every_one_that_appears_is_documented() {
+async fn exported_metrics_match_documentation() {
     let directory = tempfile::tempdir().unwrap();
-    let certificates = Certificates::make(directory.path(), &[1, 2, 3]);
-    let mut world = World::of(Shape::three().certificates(&certificates, Secured::Peers)).await;
-    let documented = documented();
+    let certificates = TestCertificates::generate(directory.path(), &[1, 2, 3]);
+    let mut env =
+        TestEnv::start(ClusterOptions::three_nodes().with_certificates(&certificates, TlsPorts::Peers)).await;
+    let documented = documented_metrics();
 
-    work(&mut world).await;
+    generate_activity(&mut env).await;
 
     // Some metrics are updated only every few seconds.
-    eventually("every documented metric appears", SOON, || async {
-        let appear = figures(&scraped(&world).await?);
+    eventually("every documented metric appears", WAIT_TIMEOUT, || async {
+        let exported = parse_metric_schemas(&scrape_all_nodes(&env).await?);
         let missing: Vec<&String> = documented
             .keys()
-            .filter(|name| !appear.contains_key(*name))
+            .filter(|name| !exported.contains_key(*name))
             .collect();
         missing
             .is_empty()
@@ -39,32 +40,33 @@ async fn every_documented_metric_appears_and_every_one_that_appears_is_documente
             .ok_or(format!("{missing:?} do not"))
     })
     .await;
-    let appear = figures(&scraped(&world).await.unwrap());
-    for (name, figure) in &appear {
+    let exported = parse_metric_schemas(&scrape_all_nodes(&env).await.unwrap());
+    for (name, schema) in &exported {
         assert_eq!(
             documented.get(name),
-            Some(figure),
+            Some(schema),
             "{name}: documented (left), and as it appears (right)"
         );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_metrics_count_what_was_done() {
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "orders", Behaviour::first(1, 500)).await;
+async fn counters_match_generated_activity() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "orders", ResponseScript::fail_first(1, 500))
+        .await;
     for _ in 0..10 {
-        world
-            .api()
+        env.api()
             .publish(event("acme", "orders.paid", "{}"))
             .await
             .unwrap();
     }
-    world.arrived(&hook, 10).await;
+    env.wait_for_events(&hook, 10).await;
 
     // Poll the metrics, because the last attempts may not be recorded in the log yet.
-    eventually("all ten are counted", SOON, || async {
-        let texts = scraped(&world).await?;
+    eventually("all ten are counted", WAIT_TIMEOUT, || async {
+        let texts = scrape_all_nodes(&env).await?;
         let counts = [
             ("pushrail_publish_acknowledged_total{outcome=\"accepted\"}", 10),
             ("pushrail_attempts_total", 20),
@@ -73,17 +75,17 @@ async fn the_metrics_count_what_was_done() {
             ("pushrail_raft_is_leader", 1),
             ("pushrail_shards_owned", 1024),
         ];
-        let wrong: Vec<String> = counts
+        let mismatches: Vec<String> = counts
             .into_iter()
-            .map(|(name, expected)| (name, expected, sum(&texts, name)))
+            .map(|(name, expected)| (name, expected, sum_metric(&texts, name)))
             .filter(|(_, expected, found)| expected != found)
             .map(|(name, expected, found)| format!("{name} is {found}, not {expected}"))
             .collect();
-        wrong.is_empty().then_some(()).ok_or(wrong.join("; "))
+        mismatches.is_empty().then_some(()).ok_or(mismatches.join("; "))
     })
     .await;
     // Each label must have a fixed set of values, so no tenant or destination name may appear as a label value.
-    let all = scraped(&world).await.unwrap().join("\n");
+    let all = scrape_all_nodes(&env).await.unwrap().join("\n");
     assert!(
         !all.contains("acme") && !all.contains("orders"),
         "a tenant or a destination is in the metrics"
@@ -92,15 +94,19 @@ async fn the_metrics_count_what_was_done() {
 
 /// Generates activity for the metrics: a success, a transient and a permanent failure, a rejected event and a
 /// duplicate.
-async fn work(world: &mut World) {
-    let well = world.webhook("acme", "well", Behaviour::first(1, 500)).await;
-    let ill = world
-        .webhook_with("acme", "ill", Behaviour::always(401), |webhook| {
-            webhook.waits = vec![Duration::from_millis(10)];
+async fn generate_activity(env: &mut TestEnv) {
+    let recovering = env
+        .create_webhook("acme", "well", ResponseScript::fail_first(1, 500))
+        .await;
+    let failing = env
+        .create_webhook_with("acme", "ill", ResponseScript::always(401), |webhook| {
+            webhook.retry_delays = vec![Duration::from_millis(10)];
         })
         .await;
-    let fast = world.webhook("acme", "fast", Behaviour::default()).await;
-    for api in world.cluster.apis() {
+    let fast = env
+        .create_webhook("acme", "fast", ResponseScript::default())
+        .await;
+    for api in env.cluster.apis() {
         for destination in ["well", "ill", "fast"] {
             let mut event = event("acme", &format!("{destination}.made"), "{}");
             event.idempotency_key = format!("{destination}-{}", api.node());
@@ -110,24 +116,24 @@ async fn work(world: &mut World) {
         }
         api.publish(event("nobody", "well.made", "{}")).await.unwrap_err();
     }
-    world.arrived(&well, 3).await;
-    world.arrived(&fast, 3).await;
-    eventually("three are dead letters", SOON, || async {
-        let letters = world
+    env.wait_for_events(&recovering, 3).await;
+    env.wait_for_events(&fast, 3).await;
+    eventually("three are dead letters", WAIT_TIMEOUT, || async {
+        let dead_letters = env
             .api()
-            .dead_letters_of("acme", "ill")
+            .list_dead_letters("acme", "ill")
             .await
             .map_err(|status| status.to_string())?;
-        (letters.len() == 3)
+        (dead_letters.len() == 3)
             .then_some(())
-            .ok_or(format!("{} are", letters.len()))
+            .ok_or(format!("{} are", dead_letters.len()))
     })
     .await;
-    assert!(ill.receiver.count(&ill.path) >= 3);
+    assert!(failing.receiver.request_count(&failing.path) >= 3);
 }
 
 /// Returns the documented metrics.
-fn documented() -> BTreeMap<String, Figure> {
+fn documented_metrics() -> BTreeMap<String, MetricSchema> {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../node/docs/metrics.md");
     let page = fs::read_to_string(page).unwrap();
     let rows = page.lines().filter(|line| line.starts_with("| `pushrail_"));
@@ -144,9 +150,9 @@ fn documented() -> BTreeMap<String, Figure> {
 }
 
 /// Returns the metrics of all running nodes.
-async fn scraped(world: &World) -> Result<Vec<String>, String> {
+async fn scrape_all_nodes(env: &TestEnv) -> Result<Vec<String>, String> {
     let mut texts = Vec::new();
-    for address in world.cluster.http_addresses() {
+    for address in env.cluster.http_addresses() {
         let (status, text) = get(address, "/metrics").await?;
         assert_eq!(status, 200);
         texts.push(text);
@@ -155,27 +161,31 @@ async fn scraped(world: &World) -> Result<Vec<String>, String> {
 }
 
 /// Parses metrics pages, and returns the type and label names of each metric.
-fn figures(texts: &[String]) -> BTreeMap<String, Figure> {
-    let mut found: BTreeMap<String, Figure> = BTreeMap::new();
+fn parse_metric_schemas(texts: &[String]) -> BTreeMap<String, MetricSchema> {
+    let mut found: BTreeMap<String, MetricSchema> = BTreeMap::new();
     for line in texts.iter().flat_map(|text| text.lines()) {
         if let Some(rest) = line.strip_prefix("# TYPE ") {
-            let (name, sort) = rest.split_once(' ').unwrap();
-            found.entry(name.to_owned()).or_default().0 = sort.to_owned();
+            let (name, kind) = rest.split_once(' ').unwrap();
+            found.entry(name.to_owned()).or_default().0 = kind.to_owned();
         } else if !line.is_empty() && !line.starts_with('#') {
-            let (name, labels) = labels(line);
-            let whole = ["_bucket", "_sum", "_count"]
+            let (name, labels) = parse_sample_labels(line);
+            let base_name = ["_bucket", "_sum", "_count"]
                 .iter()
                 .find_map(|end| name.strip_suffix(end))
-                .filter(|whole| found.get(*whole).is_some_and(|figure| figure.0 == "histogram"));
-            let figure = found.entry(whole.unwrap_or(&name).to_owned()).or_default();
-            figure.1.extend(labels.into_iter().filter(|label| label != "le"));
+                .filter(|base_name| {
+                    found
+                        .get(*base_name)
+                        .is_some_and(|schema| schema.0 == "histogram")
+                });
+            let schema = found.entry(base_name.unwrap_or(&name).to_owned()).or_default();
+            schema.1.extend(labels.into_iter().filter(|label| label != "le"));
         }
     }
     found
 }
 
 /// Returns a sample's name and label names. None of Pushrail's labels contains a quotation mark or a comma.
-fn labels(line: &str) -> (String, Vec<String>) {
+fn parse_sample_labels(line: &str) -> (String, Vec<String>) {
     let sample = line.rsplit_once(' ').unwrap().0;
     let Some((name, rest)) = sample.split_once('{') else {
         return (sample.to_owned(), Vec::new());
@@ -188,7 +198,7 @@ fn labels(line: &str) -> (String, Vec<String>) {
 }
 
 /// Returns the sum of a metric over all labels and nodes.
-fn sum(texts: &[String], name: &str) -> u64 {
+fn sum_metric(texts: &[String], name: &str) -> u64 {
     let lines = texts.iter().flat_map(|text| text.lines());
     let values = lines
         .filter(|line| line.starts_with(name))

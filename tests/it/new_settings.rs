@@ -1,16 +1,16 @@
 //! Destination settings that release 9aaaee1 cannot use are rejected until the cluster's data format is raised.
 
-use harness::cluster::{Cluster, Shape};
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::process::pushrail_binary;
-use harness::released::program;
+use harness::released::unpack_binary;
 use serde_json::{Value, json};
 
-use crate::terminal::{Terminal, has};
-use crate::world::SOON;
+use crate::terminal::{CliTerminal, assert_contains};
+use crate::test_env::WAIT_TIMEOUT;
 
 /// Returns an example for each field that needs data format 3: the field, a destination type, and settings and a
 /// credential that use the field.
-fn examples() -> Vec<(&'static str, &'static str, Value, Value)> {
+fn format_3_examples() -> Vec<(&'static str, &'static str, Value, Value)> {
     let key = json!({"access_key_id": "a", "secret_access_key": "b"});
     let user = json!({"user": "pushrail", "password": "secret"});
     let queue = json!({"url": "https://sqs.us-east-2.amazonaws.com/1/events"});
@@ -64,7 +64,7 @@ fn examples() -> Vec<(&'static str, &'static str, Value, Value)> {
     ]
 }
 
-fn create(terminal: &Terminal, kind: &str, settings: &Value, credential: &Value) -> String {
+fn create_command(terminal: &CliTerminal, kind: &str, settings: &Value, credential: &Value) -> String {
     std::fs::write(terminal.home.join("settings.json"), settings.to_string()).unwrap();
     std::fs::write(terminal.home.join("credential.json"), credential.to_string()).unwrap();
     format!(
@@ -77,48 +77,54 @@ mod mixed_versions {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn settings_that_the_release_rejects_wait_for_format_3() {
-        let aside = tempfile::tempdir().unwrap();
-        let old = program("9aaaee1", aside.path());
-        let mut cluster = Cluster::start(Shape::three().nodes(1).program(&old)).await;
+    async fn new_destination_settings_require_format_3() {
+        let scratch_dir = tempfile::tempdir().unwrap();
+        let old = unpack_binary("9aaaee1", scratch_dir.path());
+        let mut cluster =
+            Cluster::start(ClusterOptions::three_nodes().with_nodes(1).with_program(&old)).await;
         cluster.api(1).create_tenant("acme").await.unwrap();
-        let terminal = Terminal::at(&mut cluster, 1);
-        for (field, kind, settings, credential) in examples() {
-            has(
-                &terminal.fails(&create(&terminal, kind, &settings, &credential)),
+        let terminal = CliTerminal::for_node(&mut cluster, 1);
+        for (field, kind, settings, credential) in format_3_examples() {
+            assert_contains(
+                &terminal.run_failing(&create_command(&terminal, kind, &settings, &credential)),
                 field,
             );
         }
-        let (_, _, _, key) = examples().remove(0);
-        terminal.runs(&format!(
+        let (_, _, _, key) = format_3_examples().remove(0);
+        terminal.run_ok(&format!(
             "{} archive",
-            create(&terminal, "s3", &json!({"bucket": "events"}), &key)
+            create_command(&terminal, "s3", &json!({"bucket": "events"}), &key)
         ));
-        std::fs::write(terminal.home.join("token.json"), examples()[1].3.to_string()).unwrap();
+        std::fs::write(
+            terminal.home.join("token.json"),
+            format_3_examples()[1].3.to_string(),
+        )
+        .unwrap();
         let changes = [
             "pushrail destinations update archive --set kms_key_id=alias/events",
             "pushrail destinations rotate archive --credential-file token.json",
         ];
 
-        cluster.node(1).terminate(SOON).await;
-        cluster.node(1).run_with(&pushrail_binary());
+        cluster.node(1).terminate(WAIT_TIMEOUT).await;
+        cluster.node(1).set_program(&pushrail_binary());
         cluster.restart(1);
-        cluster.ready().await;
+        cluster.wait_until_ready().await;
 
-        for (field, kind, settings, credential) in examples() {
-            let error = terminal.exits(5, &create(&terminal, kind, &settings, &credential));
-            has(&error, &format!("{field}: this value needs data format 3"));
-            has(&error, "pushrail cluster raise-format");
+        for (field, kind, settings, credential) in format_3_examples() {
+            let error =
+                terminal.run_expecting_code(5, &create_command(&terminal, kind, &settings, &credential));
+            assert_contains(&error, &format!("{field}: this value needs data format 3"));
+            assert_contains(&error, "pushrail cluster raise-format");
         }
         for change in changes {
-            has(&terminal.exits(5, change), "needs data format 3");
+            assert_contains(&terminal.run_expecting_code(5, change), "needs data format 3");
         }
         assert_eq!(cluster.api(1).raise_format().await.unwrap(), 3);
-        for (_, kind, settings, credential) in examples() {
-            terminal.runs(&create(&terminal, kind, &settings, &credential));
+        for (_, kind, settings, credential) in format_3_examples() {
+            terminal.run_ok(&create_command(&terminal, kind, &settings, &credential));
         }
         for change in changes {
-            terminal.runs(change);
+            terminal.run_ok(change);
         }
     }
 }

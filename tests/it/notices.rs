@@ -3,71 +3,68 @@
 use std::time::Duration;
 
 use harness::api_client::event;
-use harness::behaviour::Behaviour;
 use harness::eventually::eventually;
+use harness::response_script::ResponseScript;
 use serde_json::Value;
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_destination_that_fails_and_recovers_is_told_of_once_under_two_leaders() {
-    let mut world = World::three().await;
-    let quick =
-        |webhook: &mut harness::api_client::Webhook| webhook.waits = vec![Duration::from_millis(50); 40];
-    let hook = world
-        .webhook_with("acme", "orders", Behaviour::always(500), quick)
+async fn health_notices_are_sent_once_across_failover() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let quick = |webhook: &mut harness::api_client::WebhookSpec| {
+        webhook.retry_delays = vec![Duration::from_millis(50); 40]
+    };
+    let hook = env
+        .create_webhook_with("acme", "orders", ResponseScript::always(500), quick)
         .await;
-    let desk = world.webhook("acme", "desk", Behaviour::default()).await;
-    let all = world.webhook("acme", "all", Behaviour::default()).await;
-    let api = world.api();
+    let desk = env
+        .create_webhook("acme", "desk", ResponseScript::default())
+        .await;
+    let all = env.create_webhook("acme", "all", ResponseScript::default()).await;
+    let api = env.api();
     api.create_route("acme", "pushrail.destination.*", "desk")
         .await
         .unwrap();
     api.create_route("acme", "**", "all").await.unwrap();
 
     api.publish(event("acme", "orders.made", "{}")).await.unwrap();
-    world.arrived(&desk, 1).await;
+    env.wait_for_events(&desk, 1).await;
     // Wait until the notice's delivery is recorded. It would be sent again if the leader died before that.
-    harness::audit::settled(&api, std::slice::from_ref(&desk), SOON)
+    harness::audit::wait_until_drained(&api, std::slice::from_ref(&desk), WAIT_TIMEOUT)
         .await
         .unwrap();
-    let leader = world.cluster.leader().await;
-    world.cluster.kill(leader);
-    world.receiver.script(&hook.path, Behaviour::default());
-    let others: Vec<u64> = world
-        .cluster
-        .ids()
-        .into_iter()
-        .filter(|id| *id != leader)
-        .collect();
-    world.cluster.leader_among(&others).await;
-    world
-        .api()
+    let leader = env.cluster.leader().await;
+    env.cluster.kill(leader);
+    env.receiver.set_script(&hook.path, ResponseScript::default());
+    let others: Vec<u64> = env.cluster.ids().into_iter().filter(|id| *id != leader).collect();
+    env.cluster.leader_among(&others).await;
+    env.api()
         .publish(event("acme", "orders.made", "{}"))
         .await
         .unwrap();
-    world.arrived(&desk, 2).await;
+    env.wait_for_events(&desk, 2).await;
 
-    let told = world.receiver.requests_to(&desk.path);
-    let told: Vec<Value> = told
+    let notices = env.receiver.requests_to(&desk.path);
+    let notices: Vec<Value> = notices
         .iter()
         .map(|request| serde_json::from_slice(&request.body).unwrap())
         .collect();
-    assert_eq!(told.len(), 2, "{told:?}");
+    assert_eq!(notices.len(), 2, "{notices:?}");
     assert!(
-        told.iter().all(|notice| notice["destination"] == "orders"),
-        "{told:?}"
+        notices.iter().all(|notice| notice["destination"] == "orders"),
+        "{notices:?}"
     );
     assert!(
-        told[0]["failures"].as_u64() >= Some(10) && told[1]["failures"].is_null(),
-        "{told:?}"
+        notices[0]["failures"].as_u64() >= Some(10) && notices[1]["failures"].is_null(),
+        "{notices:?}"
     );
     eventually(
         "the routes for all get what was published, and no notice",
-        SOON,
+        WAIT_TIMEOUT,
         || async {
-            let taken = world.receiver.taken(&all.path).len();
-            (taken == 2).then_some(()).ok_or(format!("{taken}"))
+            let accepted = env.receiver.accepted_counts(&all.path).len();
+            (accepted == 2).then_some(()).ok_or(format!("{accepted}"))
         },
     )
     .await;

@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 
 use harness::process::pushrail_binary;
 
-fn run(args: &[&str], environment: &[(&str, &str)]) -> Output {
+fn run_cli(args: &[&str], environment: &[(&str, &str)]) -> Output {
     let mut command = Command::new(pushrail_binary());
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("PUSHRAIL_")) {
         command.env_remove(name);
@@ -18,13 +18,13 @@ fn run(args: &[&str], environment: &[(&str, &str)]) -> Output {
         .unwrap()
 }
 
-fn stdout(output: &Output) -> String {
+fn successful_stdout(output: &Output) -> String {
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout.clone()).unwrap()
 }
 
 #[test]
-fn a_configuration_is_checked_without_a_node_and_every_error_is_said_at_once() {
+fn config_check_reports_all_errors_offline() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("node.toml");
     fs::write(
@@ -35,42 +35,42 @@ fn a_configuration_is_checked_without_a_node_and_every_error_is_said_at_once() {
     let file = file.to_str().unwrap();
     let flags = ["config", "check", "--config", file];
 
-    let wrong = run(
+    let invalid = run_cli(
         &[&flags[..], &["--listen", "nowhere"]].concat(),
         &[("PUSHRAIL_LOG__FORMAT", "xml"), ("PUSHRAIL_API_TOKEN", "hidden")],
     );
-    let right = run(&[&flags[..], &["--set", "delivery.concurrency=8"]].concat(), &[]);
+    let valid = run_cli(&[&flags[..], &["--set", "delivery.concurrency=8"]].concat(), &[]);
 
-    let said = String::from_utf8(wrong.stderr).unwrap();
-    assert_eq!(wrong.status.code(), Some(2), "{said}");
-    assert!(wrong.stdout.is_empty());
+    let stderr = String::from_utf8(invalid.stderr).unwrap();
+    assert_eq!(invalid.status.code(), Some(2), "{stderr}");
+    assert!(invalid.stdout.is_empty());
     for part in [
         &format!("delivery.concurrency = `0` ({file}:4)"),
         "listen = `nowhere` (--listen)",
         "log.format = `xml` (PUSHRAIL_LOG__FORMAT)",
         "unknown key api_token (PUSHRAIL_API_TOKEN)",
     ] {
-        assert!(said.contains(part), "{part}: {said}");
+        assert!(stderr.contains(part), "{part}: {stderr}");
     }
-    assert!(!said.contains("hidden"), "{said}");
-    assert!(right.status.success(), "{right:?}");
+    assert!(!stderr.contains("hidden"), "{stderr}");
+    assert!(valid.status.success(), "{valid:?}");
     assert!(!Path::new("d").exists(), "nothing was opened");
 }
 
 #[test]
-fn a_configuration_is_printed_with_who_said_so_and_can_be_read_back() {
+fn printed_config_shows_sources_and_round_trips() {
     let directory = tempfile::tempdir().unwrap();
-    let given = ["--node-id", "3", "--data-dir", "d", "--set", "log.level=debug"];
+    let flags = ["--node-id", "3", "--data-dir", "d", "--set", "log.level=debug"];
     let environment = [("PUSHRAIL_DELIVERY__CONCURRENCY", "9")];
     let print = |output: &str| {
-        let args = [&["config", "print", "-o", output][..], &given[..]].concat();
-        stdout(&run(&args, &environment))
+        let args = [&["config", "print", "-o", output][..], &flags[..]].concat();
+        successful_stdout(&run_cli(&args, &environment))
     };
 
     let (table, json, toml) = (print("table"), print("json"), print("toml"));
     let file = directory.path().join("node.toml");
     fs::write(&file, &toml).unwrap();
-    let again = run(
+    let again = run_cli(
         &[
             "config",
             "print",
@@ -95,15 +95,16 @@ fn a_configuration_is_printed_with_who_said_so_and_can_be_read_back() {
     let values = |text: &str| -> Vec<(String, String)> {
         let all: serde_json::Value = serde_json::from_str(text).unwrap();
         let keys = all["configuration"].as_array().unwrap().iter();
-        let text = |one: &serde_json::Value| one.as_str().unwrap().to_owned();
-        keys.map(|one| (text(&one["key"]), text(&one["value"]))).collect()
+        let text = |entry: &serde_json::Value| entry.as_str().unwrap().to_owned();
+        keys.map(|entry| (text(&entry["key"]), text(&entry["value"])))
+            .collect()
     };
-    assert_eq!(values(&stdout(&again)), values(&json));
+    assert_eq!(values(&successful_stdout(&again)), values(&json));
 }
 
 #[test]
-fn a_shell_can_read_its_completions() {
-    let script = stdout(&run(&["completion", "bash"], &[]));
+fn shell_parses_generated_completions() {
+    let script = successful_stdout(&run_cli(&["completion", "bash"], &[]));
 
     // Use a file, because the script exceeds the maximum length of an argument.
     let directory = tempfile::tempdir().unwrap();
@@ -118,11 +119,11 @@ fn a_shell_can_read_its_completions() {
 }
 
 #[test]
-fn manual_pages_are_written_where_they_are_wanted() {
+fn writes_man_pages_to_requested_directory() {
     let directory = tempfile::tempdir().unwrap();
     let pages = directory.path().join("man1");
 
-    let first = stdout(&run(&["man", pages.to_str().unwrap()], &[]));
+    let first = successful_stdout(&run_cli(&["man", pages.to_str().unwrap()], &[]));
 
     assert_eq!(first.trim(), pages.join("pushrail.1").to_str().unwrap());
     for page in ["pushrail.1", "pushrail-serve.1", "pushrail-events-explain.1"] {

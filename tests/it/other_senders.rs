@@ -6,16 +6,16 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use harness::behaviour::Behaviour;
-use harness::cluster::Shape;
-use harness::receiver::Request;
+use harness::cluster::ClusterOptions;
+use harness::receiver::ReceivedRequest;
+use harness::response_script::ResponseScript;
 use serde_json::{Value, json};
 
-use crate::terminal::{Terminal, has};
-use crate::world::World;
+use crate::terminal::{CliTerminal, assert_contains};
+use crate::test_env::TestEnv;
 
 /// A Python script that verifies a request with a vendor's library, and prints `valid` or `invalid`.
-const VERIFY: &str = "
+const VERIFY_SCRIPT: &str = "
 import json, sys
 vendor, secret, headers, body = sys.argv[1], sys.argv[2], json.loads(sys.argv[3]), sys.argv[4].encode()
 if vendor == 'stripe':
@@ -33,7 +33,7 @@ print('valid' if is_valid else 'invalid')
 const PAYLOAD: &str = r#"{"id":"evt_1","object":"event","note":"12,50 € {id} {timestamp} {body}"}"#;
 
 /// Installs the vendors' libraries unless they are already installed, and returns the path of their Python interpreter.
-fn python() -> PathBuf {
+fn install_vendor_libraries() -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("vendors");
     let packages = Path::new(env!("CARGO_MANIFEST_DIR")).join("it/vendor-packages.txt");
     let script = "cmp -s \"$1\" \"$0/installed\" || { python3 -m venv \"$0\" && \"$0/bin/pip\" install --quiet \
@@ -51,14 +51,20 @@ fn python() -> PathBuf {
 }
 
 /// Returns what a vendor's library says about the headers of `request` together with `body`.
-fn verify(python: &Path, vendor: &str, secret: &str, request: &Request, body: &str) -> String {
+fn verify_with_vendor_library(
+    python: &Path,
+    vendor: &str,
+    secret: &str,
+    request: &ReceivedRequest,
+    body: &str,
+) -> String {
     let headers: BTreeMap<&str, &str> = request
         .headers
         .iter()
         .map(|(name, value)| (name.as_str(), value.to_str().unwrap()))
         .collect();
     let output = Command::new(python)
-        .args(["-X", "utf8", "-c", VERIFY, vendor, secret])
+        .args(["-X", "utf8", "-c", VERIFY_SCRIPT, vendor, secret])
         .arg(json!(headers).to_string())
         .arg(body)
         .output()
@@ -78,10 +84,10 @@ fn documented_flags(sender: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_libraries_of_stripe_and_slack_accept_the_signatures() {
-    let python = python();
-    let mut world = World::of(Shape::three().nodes(1)).await;
-    let terminal = Terminal::of(&mut world);
+async fn stripe_and_slack_libraries_accept_signatures() {
+    let python = install_vendor_libraries();
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let terminal = CliTerminal::new(&mut env);
     let senders = [
         ("Stripe", "whsec_Vq3kT8mZ1xN6bR4yH7cJ2wL9dF5gS0aP"),
         ("Slack", "8f742231b10e8888abcd99aaabbb85a5"),
@@ -89,30 +95,32 @@ async fn the_libraries_of_stripe_and_slack_accept_the_signatures() {
 
     for (sender, secret) in senders {
         let vendor = sender.to_lowercase();
-        let hook = world.webhook("acme", &vendor, Behaviour::default()).await;
+        let hook = env
+            .create_webhook("acme", &vendor, ResponseScript::default())
+            .await;
         std::fs::write(terminal.home.join("secret"), format!("plain:{secret}")).unwrap();
-        terminal.runs(&format!(
+        terminal.run_ok(&format!(
             "pushrail destinations rotate {vendor} --secret-file secret"
         ));
-        terminal.runs(&format!(
+        terminal.run_ok(&format!(
             "pushrail destinations update {vendor} {}",
             documented_flags(sender)
         ));
-        terminal.runs(&format!(
+        terminal.run_ok(&format!(
             "pushrail publish --type {vendor}.paid --data '{PAYLOAD}'"
         ));
-        world.arrived(&hook, 1).await;
+        env.wait_for_events(&hook, 1).await;
 
-        let request = world.receiver.requests_to(&hook.path).remove(0);
+        let request = env.receiver.requests_to(&hook.path).remove(0);
         assert_eq!(request.body, PAYLOAD);
         assert_eq!(
-            verify(&python, &vendor, secret, &request, PAYLOAD),
+            verify_with_vendor_library(&python, &vendor, secret, &request, PAYLOAD),
             "valid",
             "{sender}"
         );
         let forged = PAYLOAD.replace("12,50", "99,50");
         assert_eq!(
-            verify(&python, &vendor, secret, &request, &forged),
+            verify_with_vendor_library(&python, &vendor, secret, &request, &forged),
             "invalid",
             "{sender}"
         );
@@ -120,43 +128,47 @@ async fn the_libraries_of_stripe_and_slack_accept_the_signatures() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_destination_retries_the_statuses_that_it_lists_and_shows_them_in_its_rules() {
-    let mut world = World::of(Shape::three().nodes(1)).await;
-    let hook = world
-        .webhook_with("acme", "hook", Behaviour::first(1, 404), |hook| {
-            hook.waits = vec![Duration::from_millis(100); 3];
+async fn destination_retries_configured_statuses() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let hook = env
+        .create_webhook_with("acme", "hook", ResponseScript::fail_first(1, 404), |hook| {
+            hook.retry_delays = vec![Duration::from_millis(100); 3];
         })
         .await;
-    let terminal = Terminal::of(&mut world);
+    let terminal = CliTerminal::new(&mut env);
     let classes_of_404 = || -> Vec<Value> {
-        let found = terminal.json("pushrail destinations get hook --consistency linearizable");
+        let found = terminal.run_json("pushrail destinations get hook --consistency linearizable");
         let rules = found["rules"].as_array().unwrap().iter();
         let rules = rules.filter(|rule| rule["on"] == "status 404");
         rules.map(|rule| rule["class"].clone()).collect()
     };
-    terminal.story_says(&terminal.publish("{}"), "⇒ dead").await;
+    terminal
+        .wait_for_explanation(&terminal.publish("{}"), "⇒ dead")
+        .await;
     assert_eq!(classes_of_404(), ["permanent"]);
 
-    let error = terminal.fails("pushrail destinations update hook --set retry_statuses=200");
-    has(&error, "settings.retry_statuses");
-    terminal.runs("pushrail destinations update hook --set retry_statuses=404");
+    let error = terminal.run_failing("pushrail destinations update hook --set retry_statuses=200");
+    assert_contains(&error, "settings.retry_statuses");
+    terminal.run_ok("pushrail destinations update hook --set retry_statuses=404");
 
     assert_eq!(classes_of_404(), ["transient"]);
-    has(
-        &terminal.runs("pushrail destinations get hook --rules"),
+    assert_contains(
+        &terminal.run_ok("pushrail destinations get hook --rules"),
         "status 404",
     );
-    terminal.story_says(&terminal.publish("{}"), "⇒ delivered").await;
-    world.receiver.script(&hook.path, Behaviour::always(404));
-    let test = terminal.output("pushrail destinations test hook -o json");
-    has(
+    terminal
+        .wait_for_explanation(&terminal.publish("{}"), "⇒ delivered")
+        .await;
+    env.receiver.set_script(&hook.path, ResponseScript::always(404));
+    let test = terminal.run("pushrail destinations test hook -o json");
+    assert_contains(
         &String::from_utf8_lossy(&test.stdout),
         "configured to retry this status",
     );
-    world.receiver.script(&hook.path, Behaviour::always(400));
+    env.receiver.set_script(&hook.path, ResponseScript::always(400));
     let event = terminal.publish("{}");
-    terminal.story_says(&event, "⇒ dead").await;
-    let requests = world.receiver.requests_to(&hook.path);
+    terminal.wait_for_explanation(&event, "⇒ dead").await;
+    let requests = env.receiver.requests_to(&hook.path);
     assert_eq!(
         requests
             .iter()

@@ -8,24 +8,24 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use harness::behaviour::Behaviour;
 use harness::http::get;
 use harness::process::{OnHarnessExit, Process, log_tail, pushrail_binary};
+use harness::response_script::ResponseScript;
 
-use crate::world::World;
+use crate::test_env::TestEnv;
 
 /// How long the fuzzer sends requests.
-const FUZZED_SECONDS: &str = "40";
+const FUZZ_SECONDS: &str = "40";
 /// The fuzzer's time limit on a loaded machine, including the time to start its nodes.
-const FUZZED_WITHIN: Duration = Duration::from_secs(150);
+const FUZZ_TIMEOUT: Duration = Duration::from_secs(150);
 
 /// The directory with the tools' files.
-fn here() -> PathBuf {
+fn tools_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("http")
 }
 
 /// Runs a command to completion, and returns its output.
-pub(crate) fn run(command: &mut Command) -> String {
+pub(crate) fn run_checked(command: &mut Command) -> String {
     let output = command.output().unwrap();
     assert!(output.status.success(), "{command:?}\n{output:?}");
     String::from_utf8(output.stdout).unwrap()
@@ -33,9 +33,9 @@ pub(crate) fn run(command: &mut Command) -> String {
 
 /// Returns a folder in which `install` has installed the packages of the file `list`. The folder is reused between test
 /// runs until that file changes.
-fn kept(list: &str, install: impl Fn(&Path)) -> PathBuf {
+fn cached_install(list: &str, install: impl Fn(&Path)) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("http-{list}"));
-    let list = here().join(list);
+    let list = tools_dir().join(list);
     // Lock the folder, because tests that run in parallel may need the same packages.
     let lock = File::create(folder.with_extension("lock")).unwrap();
     lock.lock().unwrap();
@@ -50,43 +50,44 @@ fn kept(list: &str, install: impl Fn(&Path)) -> PathBuf {
 }
 
 /// Installs a list of Python packages, and returns the folder of their programs.
-fn python(list: &str) -> PathBuf {
-    let folder = kept(list, |folder| {
-        run(Command::new("python3").args(["-m", "venv"]).arg(folder));
+fn install_python_packages(list: &str) -> PathBuf {
+    let folder = cached_install(list, |folder| {
+        run_checked(Command::new("python3").args(["-m", "venv"]).arg(folder));
         let quiet = ["install", "--quiet", "--disable-pip-version-check"];
         let mut pip = Command::new(folder.join("bin/pip"));
         pip.args(quiet).args(["--only-binary", ":all:", "-r"]);
-        run(pip.arg(here().join(list)));
+        run_checked(pip.arg(tools_dir().join(list)));
     });
     folder.join("bin")
 }
 
 /// Returns a folder with the packages that the TypeScript programs need.
-pub(crate) fn node_packages() -> PathBuf {
-    kept("package-lock.json", |folder| {
+pub(crate) fn install_node_packages() -> PathBuf {
+    cached_install("package-lock.json", |folder| {
         for file in ["package.json", "package-lock.json"] {
-            fs::copy(here().join(file), folder.join(file)).unwrap();
+            fs::copy(tools_dir().join(file), folder.join(file)).unwrap();
         }
         let quiet = ["ci", "--ignore-scripts", "--no-audit", "--no-fund"];
-        run(Command::new("npm").args(quiet).current_dir(folder));
+        run_checked(Command::new("npm").args(quiet).current_dir(folder));
     })
 }
 
 /// Starts three nodes with a destination for `order.*`, and fetches the OpenAPI document from one of them.
-async fn served() -> (World, SocketAddr, String) {
-    let mut world = World::three().await;
-    world.webhook("acme", "order", Behaviour::default()).await;
-    let address = world.cluster.node(2).http_address();
+async fn start_and_fetch_openapi() -> (TestEnv, SocketAddr, String) {
+    let mut env = TestEnv::start_three_nodes().await;
+    env.create_webhook("acme", "order", ResponseScript::default())
+        .await;
+    let address = env.cluster.node(2).http_address();
     let (status, document) = get(address, "/openapi.json").await.unwrap();
     assert_eq!(status, 200);
-    (world, address, document)
+    (env, address, document)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_input_makes_a_node_fail_or_answer_otherwise_than_documented() {
+async fn fuzzed_requests_get_documented_responses() {
     let folder = tempfile::tempdir().unwrap();
     let log = folder.path().join("log");
-    let python = python("fuzz-packages.txt").join("python");
+    let python = install_python_packages("fuzz-packages.txt").join("python");
     let is_root = fs::metadata("/proc/self").unwrap().uid() == 0;
     // The fuzzer creates destinations, so run it in a network namespace with only loopback, where they cannot reach
     // other hosts. Also give it a PID namespace, so that all its processes exit when the first one does.
@@ -94,9 +95,9 @@ async fn no_input_makes_a_node_fail_or_answer_otherwise_than_documented() {
     let inside = "setpriv --pdeathsig KILL -- unshare --pid --fork --kill-child --";
     let words = [alone, inside].into_iter().flat_map(str::split_whitespace);
     let mut args: Vec<String> = words.map(str::to_owned).collect();
-    let paths = [python, here().join("fuzz.py"), pushrail_binary()];
+    let paths = [python, tools_dir().join("fuzz.py"), pushrail_binary()];
     args.extend(paths.map(|path| path.display().to_string()));
-    args.push(FUZZED_SECONDS.to_owned());
+    args.push(FUZZ_SECONDS.to_owned());
     let environment = [
         ("TMPDIR".to_owned(), folder.path().display().to_string()),
         ("PYTHONDONTWRITEBYTECODE".to_owned(), "1".to_owned()),
@@ -109,7 +110,7 @@ async fn no_input_makes_a_node_fail_or_answer_otherwise_than_documented() {
         OnHarnessExit::Kill,
         &log,
     );
-    let ended = fuzzer.unwrap().wait_for_exit(FUZZED_WITHIN).await;
+    let ended = fuzzer.unwrap().wait_for_exit(FUZZ_TIMEOUT).await;
 
     assert!(
         ended.is_ok_and(|status| status.success()),
@@ -119,10 +120,10 @@ async fn no_input_makes_a_node_fail_or_answer_otherwise_than_documented() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_generated_python_client_publishes_and_lists() {
-    let (world, address, document) = served().await;
-    let programs = python("client-packages.txt");
-    let folder = world.cluster.directory();
+async fn generated_python_client_publishes_and_lists() {
+    let (env, address, document) = start_and_fetch_openapi().await;
+    let programs = install_python_packages("client-packages.txt");
+    let folder = env.cluster.directory();
     let (openapi, config) = (folder.join("openapi.json"), folder.join("generator.yaml"));
     fs::write(&openapi, document).unwrap();
     // Treat NDJSON as binary data, because the generator does not support it. Also disable the hooks that would run an
@@ -135,24 +136,26 @@ async fn a_generated_python_client_publishes_and_lists() {
     let mut generator = Command::new(programs.join("openapi-python-client"));
     generator.args(["generate", "--meta", "none", "--fail-on-warning", "--path"]);
     generator.arg(&openapi).arg("--config").arg(&config);
-    run(generator.arg("--output-path").arg(&generated));
+    run_checked(generator.arg("--output-path").arg(&generated));
     let mut client = Command::new(programs.join("python"));
-    client.env("PYTHONPATH", folder).arg(here().join("client.py"));
-    let printed = run(client.arg(format!("http://{address}")));
+    client
+        .env("PYTHONPATH", folder)
+        .arg(tools_dir().join("client.py"));
+    let printed = run_checked(client.arg(format!("http://{address}")));
 
     assert_eq!(printed, "['order']\n");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_generated_typescript_client_publishes_and_lists() {
-    let (_world, address, document) = served().await;
-    let folder = node_packages();
+async fn generated_typescript_client_publishes_and_lists() {
+    let (_world, address, document) = start_and_fetch_openapi().await;
+    let folder = install_node_packages();
     for file in ["client.ts", "tsconfig.json"] {
-        fs::copy(here().join(file), folder.join(file)).unwrap();
+        fs::copy(tools_dir().join(file), folder.join(file)).unwrap();
     }
     fs::write(folder.join("openapi.json"), document).unwrap();
 
-    let node = |args: &[&OsStr]| run(Command::new("node").args(args).current_dir(&folder));
+    let node = |args: &[&OsStr]| run_checked(Command::new("node").args(args).current_dir(&folder));
     let generator = "node_modules/openapi-typescript/bin/cli.js";
     node(&[generator, "openapi.json", "-o", "schema.d.ts"].map(OsStr::new));
     node(&["node_modules/typescript/bin/tsc"].map(OsStr::new));

@@ -3,54 +3,55 @@
 use std::time::{Duration, Instant};
 
 use harness::api_client::{ApiClient, event, linearizable};
-use harness::audit::Endpoint;
-use harness::behaviour::Behaviour;
+use harness::audit::WebhookEndpoint;
 use harness::eventually::eventually;
+use harness::response_script::ResponseScript;
 use pushrail_api::v1;
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_killed_in_mid_attempt_is_replaced_within_five_seconds() {
-    let world = World::three().await;
-    let follower = world.cluster.follower().await;
-    killed_in_mid_attempt(world, follower).await;
+async fn attempt_fails_over_quickly_when_follower_dies() {
+    let env = TestEnv::start_three_nodes().await;
+    let follower = env.cluster.follower().await;
+    assert_failover_mid_attempt(env, follower).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_killed_in_mid_attempt_is_replaced_within_five_seconds() {
-    let world = World::three().await;
-    let leader = world.cluster.leader().await;
-    killed_in_mid_attempt(world, leader).await;
+async fn attempt_fails_over_quickly_when_leader_dies() {
+    let env = TestEnv::start_three_nodes().await;
+    let leader = env.cluster.leader().await;
+    assert_failover_mid_attempt(env, leader).await;
 }
 
-async fn killed_in_mid_attempt(mut world: World, owner: u64) {
-    world.receiver.name_senders();
-    let hook = world
-        .webhook_owned_by(owner, "acme", Behaviour::default(), |_| {})
+async fn assert_failover_mid_attempt(mut env: TestEnv, owner: u64) {
+    env.receiver.record_senders();
+    let hook = env
+        .create_webhook_owned_by(owner, "acme", ResponseScript::default(), |_| {})
         .await;
-    let pid = world.cluster.node(owner).process().pid();
-    let other = world.cluster.ids().into_iter().find(|id| *id != owner).unwrap();
-    let api = world.cluster.api(other);
+    let pid = env.cluster.node(owner).process().pid();
+    let other = env.cluster.ids().into_iter().find(|id| *id != owner).unwrap();
+    let api = env.cluster.api(other);
     let an_event = event(&hook.tenant, &format!("{}.made", hook.destination), "{}");
     let first = api.publish(an_event.clone()).await.unwrap();
-    let epoch = delivered(&api, &hook, &first.event).await.epoch;
+    let epoch = wait_for_delivery(&api, &hook, &first.event).await.epoch;
 
-    world.receiver.script(&hook.path, Behaviour::hold());
+    env.receiver
+        .set_script(&hook.path, ResponseScript::hold_until_released());
     let receipt = api.publish(an_event).await.unwrap();
-    eventually("the attempt begins", SOON, || async {
-        let requests = world.receiver.requests_to(&hook.path);
+    eventually("the attempt begins", WAIT_TIMEOUT, || async {
+        let requests = env.receiver.requests_to(&hook.path);
         (requests.len() == 2)
             .then_some(())
             .ok_or(format!("{} requests", requests.len()))
     })
     .await;
-    world.receiver.script(&hook.path, Behaviour::default());
+    env.receiver.set_script(&hook.path, ResponseScript::default());
     let killed = Instant::now();
-    world.cluster.kill(owner);
-    let attempt = delivered(&api, &hook, &receipt.event).await;
+    env.cluster.kill(owner);
+    let attempt = wait_for_delivery(&api, &hook, &receipt.event).await;
 
-    let requests = world.receiver.requests_to(&hook.path);
+    let requests = env.receiver.requests_to(&hook.path);
     assert_eq!(requests.len(), 3);
     assert_eq!(requests[1].sender, Some(pid));
     assert_ne!(requests[2].sender, Some(pid));
@@ -67,13 +68,13 @@ async fn killed_in_mid_attempt(mut world: World, owner: u64) {
 }
 
 /// Waits until an event is delivered, and returns its only attempt.
-async fn delivered(api: &ApiClient, hook: &Endpoint, event: &str) -> v1::Attempt {
-    eventually("the attempt is on record", SOON, || async {
-        let story = api
+async fn wait_for_delivery(api: &ApiClient, hook: &WebhookEndpoint, event: &str) -> v1::Attempt {
+    eventually("the attempt is on record", WAIT_TIMEOUT, || async {
+        let explanation = api
             .explain(&hook.tenant, event, linearizable())
             .await
             .map_err(|status| status.to_string())?;
-        let explained = &story.deliveries[0];
+        let explained = &explanation.deliveries[0];
         match (
             explained.delivery.as_ref().unwrap().state(),
             explained.attempts.as_slice(),

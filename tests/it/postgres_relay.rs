@@ -5,82 +5,84 @@ use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
-use harness::cluster::{Cluster, Shape};
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::eventually::eventually;
-use harness::postgres::Postgres;
+use harness::postgres::PostgresServer;
 use harness::process::Signal;
-use harness::relay::{Relay, create_outbox};
+use harness::relay::{RelayProcess, create_outbox};
 use tokio::time::MissedTickBehavior;
 use tokio_postgres::{Client, Error, NoTls};
 use tokio_util::sync::CancellationToken;
 
-use crate::terminal::{Terminal, has};
-use crate::world::SOON;
+use crate::terminal::{CliTerminal, assert_contains};
+use crate::test_env::WAIT_TIMEOUT;
 
 const INSERT: &str = "INSERT INTO pushrail_outbox (tenant, type, payload, ordering_key, attributes)";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_committed_row_becomes_one_event_while_relay_database_and_leader_are_killed() {
-    let mut server = Postgres::start().await;
+async fn relays_each_row_once_despite_crashes() {
+    let mut server = PostgresServer::start().await;
     create_outbox(&server);
-    server.ask("CREATE TABLE orders (id uuid, sequence bigint, ordering_key text)");
-    server.ask(
+    server.query("CREATE TABLE orders (id uuid, sequence bigint, ordering_key text)");
+    server.query(
         "CREATE FUNCTION block() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
          PERFORM pg_advisory_xact_lock(1); RETURN OLD; END $$; \
          CREATE TRIGGER block BEFORE DELETE ON pushrail_outbox FOR EACH ROW EXECUTE FUNCTION block()",
     );
-    let mut cluster = Cluster::three().await;
+    let mut cluster = Cluster::start_three_nodes().await;
     cluster.api(1).create_tenant("acme").await.unwrap();
-    let first = Relay::start(&server, &mut cluster, "");
-    first.reports(200, "active").await;
-    let second = Relay::start(&server, &mut cluster, "");
-    second.reports(200, "standby").await;
+    let first = RelayProcess::start(&server, &mut cluster, "");
+    first.wait_for_health(200, "active").await;
+    let second = RelayProcess::start(&server, &mut cluster, "");
+    second.wait_for_health(200, "standby").await;
     let (url, stop) = (server.url("?user=postgres"), CancellationToken::new());
-    let writers = ["a", "b"].map(|name| tokio::spawn(write(url.clone(), name, stop.clone())));
+    let writers = ["a", "b"].map(|name| tokio::spawn(write_orders(url.clone(), name, stop.clone())));
 
     // This transaction takes an early sequence number, and commits after later rows have been published and deleted.
     let late = connect(&url).await.unwrap();
-    late.batch_execute(&begin_order("NULL")).await.unwrap();
-    progresses(&server).await;
-    second.measures("published_total", |rows| rows == 0.0).await;
+    late.batch_execute(&begin_order_sql("NULL")).await.unwrap();
+    wait_for_relay_progress(&server).await;
+    second
+        .wait_for_metric("published_total", |rows| rows == 0.0)
+        .await;
     late.batch_execute("COMMIT").await.unwrap();
     drop(first);
-    second.reports(200, "active").await;
-    progresses(&server).await;
+    second.wait_for_health(200, "active").await;
+    wait_for_relay_progress(&server).await;
 
-    server.down();
-    second.reports(503, "cannot use the outbox table").await;
-    server.up().await;
-    second.reports(200, "active").await;
-    progresses(&server).await;
+    server.kill();
+    second.wait_for_health(503, "cannot use the outbox table").await;
+    server.restart().await;
+    second.wait_for_health(200, "active").await;
+    wait_for_relay_progress(&server).await;
 
     let leader = cluster.leader().await;
     cluster.kill(leader);
-    progresses(&server).await;
+    wait_for_relay_progress(&server).await;
     cluster.kill_all();
-    second.reports(503, "cannot publish to the cluster").await;
+    second.wait_for_health(503, "cannot publish to the cluster").await;
     for id in cluster.ids() {
         cluster.restart(id);
     }
-    progresses(&server).await;
+    wait_for_relay_progress(&server).await;
 
     // The trigger `block` stops the next deletion, so that this relay is killed between an acknowledgement and its deletion.
     let blocker = connect(&url).await.unwrap();
     blocker.batch_execute("SELECT pg_advisory_lock(1)").await.unwrap();
     let blocked = "FROM pg_stat_activity WHERE wait_event = 'advisory'";
-    returns(&server, &format!("SELECT count(*) {blocked}"), "1").await;
+    wait_for_query_result(&server, &format!("SELECT count(*) {blocked}"), "1").await;
     drop(second);
-    server.ask(&format!("SELECT pg_terminate_backend(pid, 5000) {blocked}"));
+    server.query(&format!("SELECT pg_terminate_backend(pid, 5000) {blocked}"));
     drop(blocker);
-    let mut third = Relay::start(&server, &mut cluster, "");
+    let mut third = RelayProcess::start(&server, &mut cluster, "");
     stop.cancel();
     for writer in writers {
         writer.await.unwrap();
     }
-    returns(&server, "SELECT count(*) FROM pushrail_outbox", "0").await;
+    wait_for_query_result(&server, "SELECT count(*) FROM pushrail_outbox", "0").await;
 
-    let events = idempotency_keys(&Terminal::at(&mut cluster, 1), "acme");
-    let orders = server.ask("SELECT id, sequence, ordering_key FROM orders");
+    let events = idempotency_keys(&CliTerminal::for_node(&mut cluster, 1), "acme");
+    let orders = server.query("SELECT id, sequence, ordering_key FROM orders");
     let mut committed = BTreeMap::new();
     for line in orders.lines() {
         let columns: Vec<&str> = line.split('|').collect();
@@ -99,20 +101,20 @@ async fn each_committed_row_becomes_one_event_while_relay_database_and_leader_ar
         );
     }
     third.process.signal(Signal::Term);
-    assert!(third.process.wait_for_exit(SOON).await.unwrap().success());
+    assert!(third.process.wait_for_exit(WAIT_TIMEOUT).await.unwrap().success());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rejected_row_keeps_its_error_and_a_held_tenant_delays_no_other() {
-    let server = Postgres::start().await;
+async fn rejected_rows_and_held_tenants_block_no_others() {
+    let server = PostgresServer::start().await;
     create_outbox(&server);
-    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
-    let terminal = Terminal::at(&mut cluster, 1);
-    terminal.runs("pushrail tenants create acme");
-    terminal.runs("pushrail tenants create slow --max-events-per-second 1; pushrail tenants create busy");
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let terminal = CliTerminal::for_node(&mut cluster, 1);
+    terminal.run_ok("pushrail tenants create acme");
+    terminal.run_ok("pushrail tenants create slow --max-events-per-second 1; pushrail tenants create busy");
     // An unknown tenant, a tenant over its quota and one ordering key each have more rows than a round. All of them
     // come before the rows of `acme`.
-    server.ask(&format!(
+    server.query(&format!(
         "{INSERT} SELECT 'later', 'order.paid', '1', NULL, NULL FROM generate_series(1, 2100); \
          {INSERT} SELECT 'slow', 'order.paid', '1', NULL, NULL FROM generate_series(1, 20000); \
          {INSERT} SELECT 'busy', 'order.paid', '1', 'hot', NULL FROM generate_series(1, 20000); \
@@ -121,106 +123,109 @@ async fn a_rejected_row_keeps_its_error_and_a_held_tenant_delays_no_other() {
          ('acme', 'order.paid', repeat('1', 3000000), 'k', NULL), \
          ('acme', 'order.paid', '{{\"b\": 1.50,  \"a\": \"ä\"}}', 'k', '{{\"order\": \"17\"}}')"
     ));
-    let id = server.ask("SELECT id FROM pushrail_outbox ORDER BY sequence DESC LIMIT 1");
+    let id = server.query("SELECT id FROM pushrail_outbox ORDER BY sequence DESC LIMIT 1");
 
-    let relay = Relay::start(&server, &mut cluster, "");
+    let relay = RelayProcess::start(&server, &mut cluster, "");
 
     let count = "SELECT count(*) FROM pushrail_outbox WHERE";
-    returns(
+    wait_for_query_result(
         &server,
         &format!("{count} tenant = 'acme' AND error IS NULL"),
         "0",
     )
     .await;
-    let errors = server.ask("SELECT error FROM pushrail_outbox WHERE error IS NOT NULL ORDER BY sequence");
+    let errors = server.query("SELECT error FROM pushrail_outbox WHERE error IS NOT NULL ORDER BY sequence");
     let errors: Vec<&str> = errors.lines().collect();
     assert_eq!(errors.len(), 3, "{errors:?}");
-    has(errors[0], "event_type");
-    has(errors[1], "`order` must be a string");
-    has(errors[2], "at most 2097152 bytes");
-    let event = terminal.runs("pushrail events list --attribute order=17 --consistency linearizable -o name");
-    has(&terminal.runs(&format!("pushrail events explain {event}")), &id);
-    has(
-        &terminal.runs(&format!("pushrail events get {event}")),
+    assert_contains(errors[0], "event_type");
+    assert_contains(errors[1], "`order` must be a string");
+    assert_contains(errors[2], "at most 2097152 bytes");
+    let event =
+        terminal.run_ok("pushrail events list --attribute order=17 --consistency linearizable -o name");
+    assert_contains(&terminal.run_ok(&format!("pushrail events explain {event}")), &id);
+    assert_contains(
+        &terminal.run_ok(&format!("pushrail events get {event}")),
         r#"{"b": 1.50,  "a": "ä"}"#,
     );
-    relay.measures("rejected_rows", |rows| rows == 3.0).await;
-    relay.measures("oldest_row_age_seconds", |age| age > 1.0).await;
-    relay.reports(200, "active").await;
-    assert_eq!(server.ask(&format!("{count} tenant = 'later'")), "2100");
+    relay.wait_for_metric("rejected_rows", |rows| rows == 3.0).await;
+    relay
+        .wait_for_metric("oldest_row_age_seconds", |age| age > 1.0)
+        .await;
+    relay.wait_for_health(200, "active").await;
+    assert_eq!(server.query(&format!("{count} tenant = 'later'")), "2100");
     for tenant in ["slow", "busy"] {
-        let waiting = server.ask(&format!("{count} tenant = '{tenant}' AND error IS NULL"));
+        let waiting = server.query(&format!("{count} tenant = '{tenant}' AND error IS NULL"));
         assert!(waiting.parse::<u32>().unwrap() > 2_000, "{tenant}: {waiting}");
     }
 
-    terminal.runs("pushrail tenants create later");
-    server.ask("UPDATE pushrail_outbox SET type = 'order.paid', error = NULL WHERE type = 'not a type'");
-    returns(&server, &format!("{count} tenant IN ('acme', 'later')"), "2").await;
+    terminal.run_ok("pushrail tenants create later");
+    server.query("UPDATE pushrail_outbox SET type = 'order.paid', error = NULL WHERE type = 'not a type'");
+    wait_for_query_result(&server, &format!("{count} tenant IN ('acme', 'later')"), "2").await;
     assert_eq!(idempotency_keys(&terminal, "acme").len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_relay_that_cannot_delete_rows_publishes_nothing() {
-    let server = Postgres::start().await;
+async fn publishes_nothing_without_delete_privilege() {
+    let server = PostgresServer::start().await;
     create_outbox(&server);
-    server.ask("REVOKE DELETE ON pushrail_outbox FROM pushrail");
-    server.ask(&format!(
+    server.query("REVOKE DELETE ON pushrail_outbox FROM pushrail");
+    server.query(&format!(
         "{INSERT} VALUES ('acme', 'order.paid', '1', NULL, NULL)"
     ));
-    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
-    let terminal = Terminal::at(&mut cluster, 1);
-    terminal.runs("pushrail tenants create acme");
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let terminal = CliTerminal::for_node(&mut cluster, 1);
+    terminal.run_ok("pushrail tenants create acme");
 
-    let relay = Relay::start(&server, &mut cluster, "");
+    let relay = RelayProcess::start(&server, &mut cluster, "");
 
-    relay.reports(503, "cannot use the outbox table").await;
+    relay.wait_for_health(503, "cannot use the outbox table").await;
     assert!(idempotency_keys(&terminal, "acme").is_empty());
-    server.ask("GRANT DELETE ON pushrail_outbox TO pushrail");
-    relay.measures("published_total", |rows| rows == 1.0).await;
+    server.query("GRANT DELETE ON pushrail_outbox TO pushrail");
+    relay.wait_for_metric("published_total", |rows| rows == 1.0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn row_level_security_is_reported_instead_of_hiding_rows() {
-    let server = Postgres::start().await;
+async fn relay_reports_row_level_security() {
+    let server = PostgresServer::start().await;
     create_outbox(&server);
-    server.ask("ALTER TABLE pushrail_outbox ENABLE ROW LEVEL SECURITY");
-    server.ask(&format!(
+    server.query("ALTER TABLE pushrail_outbox ENABLE ROW LEVEL SECURITY");
+    server.query(&format!(
         "{INSERT} VALUES ('acme', 'order.paid', '1', NULL, NULL)"
     ));
-    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
     cluster.api(1).create_tenant("acme").await.unwrap();
 
-    let relay = Relay::start(&server, &mut cluster, "");
+    let relay = RelayProcess::start(&server, &mut cluster, "");
 
-    relay.reports(503, "cannot use the outbox table").await;
-    server.ask("ALTER ROLE pushrail BYPASSRLS");
-    relay.measures("published_total", |rows| rows == 1.0).await;
+    relay.wait_for_health(503, "cannot use the outbox table").await;
+    server.query("ALTER ROLE pushrail BYPASSRLS");
+    relay.wait_for_metric("published_total", |rows| rows == 1.0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_tenant_that_the_api_key_does_not_cover_delays_no_other() {
-    let server = Postgres::start().await;
+async fn unauthorized_tenant_does_not_delay_others() {
+    let server = PostgresServer::start().await;
     create_outbox(&server);
-    server.ask(&format!(
+    server.query(&format!(
         "{INSERT} VALUES ('other', 'order.paid', '1', NULL, NULL), ('acme', 'order.paid', '1', NULL, NULL)"
     ));
-    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
-    let terminal = Terminal::at(&mut cluster, 1);
-    terminal.runs("pushrail tenants create acme; pushrail tenants create other");
-    let key = terminal.json("pushrail keys create relay --role publisher --tenant acme");
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let terminal = CliTerminal::for_node(&mut cluster, 1);
+    terminal.run_ok("pushrail tenants create acme; pushrail tenants create other");
+    let key = terminal.run_json("pushrail keys create relay --role publisher --tenant acme");
     cluster.kill(1);
     let bootstrap = cluster.directory().join("bootstrap");
     std::fs::write(&bootstrap, "0123456789abcdef".repeat(4)).unwrap();
     std::fs::set_permissions(&bootstrap, Permissions::from_mode(0o600)).unwrap();
-    cluster.node(1).set("auth.required=on".to_owned());
+    cluster.node(1).add_setting("auth.required=on".to_owned());
     cluster
         .node(1)
-        .set(format!("auth.bootstrap_key_file={}", bootstrap.display()));
+        .add_setting(format!("auth.bootstrap_key_file={}", bootstrap.display()));
     cluster.restart(1);
 
-    let _relay = Relay::start(&server, &mut cluster, key["secret"].as_str().unwrap());
+    let _relay = RelayProcess::start(&server, &mut cluster, key["secret"].as_str().unwrap());
 
-    returns(
+    wait_for_query_result(
         &server,
         "SELECT tenant, error IS NULL FROM pushrail_outbox",
         "other|t",
@@ -230,7 +235,7 @@ async fn a_tenant_that_the_api_key_does_not_cover_delays_no_other() {
 
 /// Writes orders until `stop` is cancelled. Each step commits some rows with ordering keys while an earlier transaction
 /// is open, and then commits or rolls back that transaction.
-async fn write(url: String, name: &'static str, stop: CancellationToken) {
+async fn write_orders(url: String, name: &'static str, stop: CancellationToken) {
     let mut ticks = tokio::time::interval(Duration::from_millis(50));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let key = format!("'{name}' || floor(random() * 8)");
@@ -241,8 +246,8 @@ async fn write(url: String, name: &'static str, stop: CancellationToken) {
         };
         // Errors are expected while the database is down. The table `orders` shows which transactions committed.
         for end in ["COMMIT", "ROLLBACK"].repeat(4) {
-            late.batch_execute(&begin_order("NULL")).await.ok();
-            early.batch_execute(&order(&key)).await.ok();
+            late.batch_execute(&begin_order_sql("NULL")).await.ok();
+            early.batch_execute(&insert_order_sql(&key)).await.ok();
             ticks.tick().await;
             late.batch_execute(end).await.ok();
         }
@@ -250,15 +255,15 @@ async fn write(url: String, name: &'static str, stop: CancellationToken) {
 }
 
 /// Returns a statement that inserts three rows into both the outbox and `orders`. `key` is an SQL expression.
-fn order(key: &str) -> String {
+fn insert_order_sql(key: &str) -> String {
     format!(
         "WITH inserted AS ({INSERT} SELECT 'acme', 'order.paid', '1', {key}, NULL FROM generate_series(1, 3) \
          RETURNING id, sequence, ordering_key) INSERT INTO orders SELECT * FROM inserted"
     )
 }
 
-fn begin_order(key: &str) -> String {
-    format!("BEGIN; {}", order(key))
+fn begin_order_sql(key: &str) -> String {
+    format!("BEGIN; {}", insert_order_sql(key))
 }
 
 async fn connect(url: &str) -> Result<Client, Error> {
@@ -268,26 +273,26 @@ async fn connect(url: &str) -> Result<Client, Error> {
 }
 
 /// Waits until the relay has published and deleted 50 rows that do not exist yet.
-async fn progresses(server: &Postgres) {
-    let last = server.ask("SELECT coalesce(max(sequence), 0) FROM orders");
+async fn wait_for_relay_progress(server: &PostgresServer) {
+    let last = server.query("SELECT coalesce(max(sequence), 0) FROM orders");
     let gone = format!(
         "SELECT count(*) >= 50 FROM orders WHERE sequence > {last} \
          AND sequence NOT IN (SELECT sequence FROM pushrail_outbox)"
     );
-    returns(server, &gone, "t").await;
+    wait_for_query_result(server, &gone, "t").await;
 }
 
-async fn returns(server: &Postgres, query: &str, expected: &str) {
-    eventually(query, SOON, || async {
-        let found = server.ask(query);
+async fn wait_for_query_result(server: &PostgresServer, query: &str, expected: &str) {
+    eventually(query, WAIT_TIMEOUT, || async {
+        let found = server.query(query);
         if found == expected { Ok(()) } else { Err(found) }
     })
     .await;
 }
 
 /// Returns the idempotency keys of a tenant's events, in the order in which the events were accepted.
-fn idempotency_keys(terminal: &Terminal, tenant: &str) -> Vec<String> {
-    let list = terminal.json(&format!(
+fn idempotency_keys(terminal: &CliTerminal, tenant: &str) -> Vec<String> {
+    let list = terminal.run_json(&format!(
         "pushrail events list --tenant {tenant} --all --oldest-first --consistency linearizable --timeout 60s"
     ));
     let events = list["events"].as_array().unwrap().iter();

@@ -8,28 +8,28 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use harness::api_client::event;
-use harness::behaviour::Behaviour;
-use harness::cluster::{Cluster, Shape};
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::eventually::eventually;
 use harness::http::get;
 use harness::process::{OnHarnessExit, Process, pushrail_binary};
+use harness::response_script::ResponseScript;
 use tempfile::TempDir;
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 /// A named pipe and its reader.
-struct Pipe {
+struct NamedPipe {
     directory: TempDir,
     reader: Process,
 }
 
-impl Pipe {
+impl NamedPipe {
     /// Creates a named pipe, and starts the shell command `reader` with the pipe as its stdin.
-    fn to(reader: &str) -> Self {
+    fn with_reader(reader: &str) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("pipe");
-        let made = Command::new("mkfifo").arg(&path).status().unwrap();
-        assert!(made.success());
+        let created = Command::new("mkfifo").arg(&path).status().unwrap();
+        assert!(created.success());
         let script = format!("exec {reader} <'{}'", path.display());
         let args = ["-c".to_owned(), script];
         let log = directory.path().join("log");
@@ -44,26 +44,27 @@ impl Pipe {
 
 /// Checks that events arrive even after the leader has died, and that the other nodes report dropped lines and exit
 /// soon after SIGTERM.
-async fn serves(mut world: World) {
-    let hook = world.webhook("acme", "orders", Behaviour::default()).await;
-    world
-        .api()
+async fn assert_cluster_keeps_serving(mut env: TestEnv) {
+    let hook = env
+        .create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    env.api()
         .publish(event("acme", "orders.paid", "1"))
         .await
         .unwrap();
-    world.arrived(&hook, 1).await;
+    env.wait_for_events(&hook, 1).await;
 
-    let leader = world.cluster.leader().await;
-    world.cluster.kill(leader);
-    eventually("the others go on", SOON, || async {
-        let published = world.api().publish(event("acme", "orders.paid", "2")).await;
+    let leader = env.cluster.leader().await;
+    env.cluster.kill(leader);
+    eventually("the others go on", WAIT_TIMEOUT, || async {
+        let published = env.api().publish(event("acme", "orders.paid", "2")).await;
         published.map(drop).map_err(|status| status.to_string())
     })
     .await;
-    world.arrived(&hook, 2).await;
+    env.wait_for_events(&hook, 2).await;
 
-    for address in world.cluster.http_addresses() {
-        eventually("dropped lines are counted", SOON, || async {
+    for address in env.cluster.http_addresses() {
+        eventually("dropped lines are counted", WAIT_TIMEOUT, || async {
             let (_, text) = get(address, "/metrics").await?;
             let name = "pushrail_log_lines_dropped_total ";
             let count = text.lines().find_map(|line| line.strip_prefix(name));
@@ -74,41 +75,46 @@ async fn serves(mut world: World) {
         })
         .await;
     }
-    for id in world.cluster.running() {
-        let asked = Instant::now();
-        let ended = world.cluster.node(id).terminate(SOON).await;
+    for id in env.cluster.running_nodes() {
+        let requested_at = Instant::now();
+        let ended = env.cluster.node(id).terminate(WAIT_TIMEOUT).await;
         assert_eq!(ended.code(), Some(0));
-        let took = asked.elapsed();
+        let took = requested_at.elapsed();
         assert!(took < Duration::from_secs(20), "node {id} took {took:?} to end");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_serve_while_their_log_has_no_room() {
-    serves(World::of(Shape::three().stderr("/dev/full")).await).await;
+async fn nodes_serve_when_stderr_is_full() {
+    assert_cluster_keeps_serving(
+        TestEnv::start(ClusterOptions::three_nodes().with_stderr("/dev/full")).await,
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_serve_when_the_reader_of_their_log_has_ended() {
-    let mut pipe = Pipe::to("cat");
-    let world = World::of(Shape::three().stderr(pipe.path())).await;
+async fn nodes_serve_when_stderr_is_closed() {
+    let mut pipe = NamedPipe::with_reader("cat");
+    let env = TestEnv::start(ClusterOptions::three_nodes().with_stderr(pipe.path())).await;
 
     pipe.reader.kill();
 
-    serves(world).await;
+    assert_cluster_keeps_serving(env).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_serve_while_the_reader_of_their_log_reads_nothing() {
+async fn nodes_serve_when_stderr_is_not_read() {
     // The reader keeps the pipe open, so a writer blocks once the pipe is full.
-    let pipe = Pipe::to("sleep 1000");
-    let shape = Shape::three().stderr(pipe.path()).set("log.level=trace");
+    let pipe = NamedPipe::with_reader("sleep 1000");
+    let options = ClusterOptions::three_nodes()
+        .with_stderr(pipe.path())
+        .with_setting("log.level=trace");
 
-    serves(World::of(shape).await).await;
+    assert_cluster_keeps_serving(TestEnv::start(options).await).await;
 }
 
 /// Returns two outputs that reject writes: a full device and a closed pipe.
-fn outputs() -> [Stdio; 2] {
+fn unwritable_outputs() -> [Stdio; 2] {
     let full = File::options().write(true).open("/dev/full").unwrap();
     let (reader, closed) = pipe().unwrap();
     drop(reader);
@@ -116,8 +122,8 @@ fn outputs() -> [Stdio; 2] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_command_panics_where_its_output_is_not_taken() {
-    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
+async fn commands_do_not_panic_on_unwritable_output() {
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
     cluster.api(1).create_tenant("acme").await.unwrap();
     let server = cluster.node(1).client_address().to_string();
     for (line, codes) in [
@@ -135,7 +141,11 @@ async fn no_command_panics_where_its_output_is_not_taken() {
         ("publish --tenant acme --type a.b --data 1", [1, 0]),
         ("events get evt_1 --tenant acme", [2, 2]),
     ] {
-        for ((stdout, stderr), code) in outputs().into_iter().zip(outputs()).zip(codes) {
+        for ((stdout, stderr), code) in unwritable_outputs()
+            .into_iter()
+            .zip(unwritable_outputs())
+            .zip(codes)
+        {
             let ended = Command::new(pushrail_binary())
                 .args(line.split_whitespace())
                 .env("PUSHRAIL_SERVER", &server)
@@ -151,13 +161,13 @@ async fn no_command_panics_where_its_output_is_not_taken() {
 }
 
 #[test]
-fn a_node_that_cannot_start_ends_also_where_its_reason_is_not_read() {
+fn failed_start_exits_even_if_stderr_blocks() {
     let (reader, mut stuck) = pipe().unwrap();
     let stderr = stuck.try_clone().unwrap();
     // Write more than the pipe can hold, so that the pipe stays full until its read end is closed.
     std::thread::spawn(move || stuck.write_all(&[b'x'; 1 << 20]));
 
-    let asked = Instant::now();
+    let requested_at = Instant::now();
     let ended = Command::new(pushrail_binary())
         .args(["serve", "--set", "nothing=1"])
         .stdout(Stdio::null())
@@ -166,6 +176,10 @@ fn a_node_that_cannot_start_ends_also_where_its_reason_is_not_read() {
         .unwrap();
 
     assert_eq!(ended.code(), Some(2));
-    assert!(asked.elapsed() < Duration::from_secs(10), "{:?}", asked.elapsed());
+    assert!(
+        requested_at.elapsed() < Duration::from_secs(10),
+        "{:?}",
+        requested_at.elapsed()
+    );
     drop(reader);
 }

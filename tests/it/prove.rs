@@ -15,7 +15,7 @@ const WITHOUT_BACKUPS: &str = "--workload=publish,settings,letters,reads";
 const RATE: &str = "--rate=100";
 
 /// Runs `pushrail-jepsen run` on this binary. The history is kept if the run fails.
-fn run(binary: &Path, args: &[&str], environment: &[(&str, &str)]) -> (Output, tempfile::TempDir) {
+fn run_jepsen(binary: &Path, args: &[&str], environment: &[(&str, &str)]) -> (Output, tempfile::TempDir) {
     let out = tempfile::tempdir().unwrap();
     let program = find_sibling_binary("pushrail-jepsen").expect("the failure suite; `tests/run` builds it");
     let mut command = Command::new(program);
@@ -26,47 +26,47 @@ fn run(binary: &Path, args: &[&str], environment: &[(&str, &str)]) -> (Output, t
 }
 
 #[test]
-fn a_minute_of_faults_breaks_no_promise() {
+fn guarantees_hold_under_one_minute_of_faults() {
     // Omit the `rolling` fault, because it takes as long as three other faults.
     let faults = "--fault=kill,stop,partition,delay,clock,disk,power,damage,members,receivers,restart";
-    is_valid(&[faults, "--time=60s", RATE, "--seed=8526"]);
+    assert_suite_passes(&[faults, "--time=60s", RATE, "--seed=8526"]);
 }
 
 #[test]
-fn a_rolling_restart_of_five_nodes_breaks_no_promise() {
-    is_valid(&["--nodes=5", "--fault=rolling", "--time=5s", "--rate=50"]);
+fn guarantees_hold_during_rolling_restart() {
+    assert_suite_passes(&["--nodes=5", "--fault=rolling", "--time=5s", "--rate=50"]);
 }
 
 #[test]
-fn hostile_callers_and_servers_stop_no_node_and_lose_nothing() {
-    is_valid(&["--fault=hostile", "--time=5s", "--rate=50"]);
+fn hostile_traffic_causes_no_crash_or_loss() {
+    assert_suite_passes(&["--fault=hostile", "--time=5s", "--rate=50"]);
 }
 
-fn is_valid(args: &[&str]) {
-    let (output, out) = run(&pushrail_binary(), args, &[]);
+fn assert_suite_passes(args: &[&str]) {
+    let (output, out) = run_jepsen(&pushrail_binary(), args, &[]);
 
-    let (said, progress) = (
+    let (stdout, progress) = (
         String::from_utf8_lossy(&output.stdout),
         String::from_utf8_lossy(&output.stderr),
     );
     if !output.status.success() {
         panic!(
-            "{}\n{progress}\n{said}\nsee {}",
+            "{}\n{progress}\n{stdout}\nsee {}",
             output.status,
             out.keep().display()
         );
     }
-    assert!(said.contains("valid: every promise was kept"), "{said}");
+    assert!(stdout.contains("valid: every promise was kept"), "{stdout}");
     assert!(
-        said.contains("kept    A cluster restored from a backup"),
-        "{said}"
+        stdout.contains("kept    A cluster restored from a backup"),
+        "{stdout}"
     );
 }
 
 /// Checks that the suite notices if a restored cluster starts delivering too early. To cause that, a wrapper script
 /// around `pushrail` replaces `--dry-run` with `--yes`, so that previewing the resume really resumes the cluster.
 #[test]
-fn a_restored_cluster_that_sends_is_found() {
+fn detects_restored_cluster_sending_early() {
     let directory = tempfile::tempdir().unwrap();
     let script = directory.path().join("pushrail");
     let text = r#"#!/bin/bash
@@ -80,19 +80,19 @@ fn a_restored_cluster_that_sends_is_found() {
         "--time=5s",
         "--rate=100",
     ];
-    let (output, _out) = run(&script, &args, &[("REAL", pushrail_binary().to_str().unwrap())]);
+    let (output, _out) = run_jepsen(&script, &args, &[("REAL", pushrail_binary().to_str().unwrap())]);
 
-    let judged = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(output.status.code(), Some(1), "{judged}");
-    assert!(judged.contains("a restored cluster sent"), "{judged}");
+    let verdict = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(1), "{verdict}");
+    assert!(verdict.contains("a restored cluster sent"), "{verdict}");
 }
 
 /// Runs the suite with these faults against `pushrail-faulty`, a build with deliberate bugs. Checks that the suite
-/// finds `bug`, and that its report contains one of the strings in `said`.
-fn finds(bug: &str, faults: &str, time: &str, said: &[&str]) {
+/// finds `bug`, and that its report contains one of the strings in `expected`.
+fn assert_suite_detects(bug: &str, faults: &str, time: &str, expected: &[&str]) {
     let faulty = find_sibling_binary("pushrail-faulty").expect("`pushrail` with bugs; `tests/run` builds it");
-    let began = Instant::now();
-    let (output, _out) = run(
+    let started_at = Instant::now();
+    let (output, _out) = run_jepsen(
         &faulty,
         // With this seed, each node is cut off at some point, including leaders.
         &[
@@ -107,40 +107,40 @@ fn finds(bug: &str, faults: &str, time: &str, said: &[&str]) {
         &[("FAULTY", bug)],
     );
 
-    let judged = String::from_utf8_lossy(&output.stdout);
+    let verdict = String::from_utf8_lossy(&output.stdout);
     let progress = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(1), "{progress}\n{judged}");
+    assert_eq!(output.status.code(), Some(1), "{progress}\n{verdict}");
     assert!(
-        said.iter().any(|said| judged.contains(said)),
-        "{progress}\n{judged}"
+        expected.iter().any(|expected| verdict.contains(expected)),
+        "{progress}\n{verdict}"
     );
     assert!(
-        began.elapsed() < Duration::from_secs(120),
+        started_at.elapsed() < Duration::from_secs(120),
         "{:?}",
-        began.elapsed()
+        started_at.elapsed()
     );
 }
 
 #[test]
-fn an_acknowledgement_before_the_commit_is_found() {
+fn detects_ack_before_commit() {
     // The bug `ack-before-commit` shows only when a leader is cut off, and not every time, so the run is long.
-    finds("ack-before-commit", "partition", "40s", &["BROKEN"]);
+    assert_suite_detects("ack-before-commit", "partition", "40s", &["BROKEN"]);
 }
 
 #[test]
-fn an_acknowledgement_before_the_fsync_is_found() {
-    finds("ack-before-fsync", "power", "30s", &["acknowledged data is lost"]);
+fn detects_ack_before_fsync() {
+    assert_suite_detects("ack-before-fsync", "power", "30s", &["acknowledged data is lost"]);
 }
 
 #[test]
-fn a_lost_outcome_is_found() {
-    finds("lose-outcome", "none", "5s", &["0 of them on record"]);
+fn detects_lost_attempt_outcome() {
+    assert_suite_detects("lose-outcome", "none", "5s", &["0 of them on record"]);
 }
 
 #[test]
-fn a_node_without_a_lease_is_found() {
+fn detects_delivery_without_lease() {
     // The bug `no-lease` shows only if a node has retries scheduled when it is cut off, so the run is long.
-    finds(
+    assert_suite_detects(
         "no-lease",
         "partition",
         "45s",
@@ -153,8 +153,8 @@ fn a_node_without_a_lease_is_found() {
 }
 
 #[test]
-fn a_pause_that_is_ignored_is_found() {
-    finds(
+fn detects_ignored_pause() {
+    assert_suite_detects(
         "ignore-pause",
         "none",
         "10s",

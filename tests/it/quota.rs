@@ -3,20 +3,20 @@
 use std::time::{Duration, Instant};
 
 use harness::api_client::event;
-use harness::behaviour::Behaviour;
+use harness::response_script::ResponseScript;
 use pushrail_api::failure::reason;
 use pushrail_api::v1;
 use tonic::Code;
 
-use crate::world::World;
+use crate::test_env::TestEnv;
 
-async fn limit(world: &World, quota: v1::Quota) {
-    let tenants = world.api().tenants();
+async fn set_quota(env: &TestEnv, quota: v1::Quota) {
+    let tenants = env.api().tenants();
     let get = v1::GetTenantRequest {
         tenant: "acme".to_owned(),
         consistency: Some(harness::api_client::linearizable()),
     };
-    let present = tenants
+    let current = tenants
         .clone()
         .get(get)
         .await
@@ -26,22 +26,24 @@ async fn limit(world: &World, quota: v1::Quota) {
         .unwrap();
     let change = v1::UpdateTenantRequest {
         tenant: "acme".to_owned(),
-        version: present.version,
+        version: current.version,
         quota: Some(quota),
         ..v1::UpdateTenantRequest::default()
     };
     tenants.clone().update(change).await.unwrap();
     // Each node enforces the quota in its own copy of the state.
-    world.cluster.catch_up().await;
+    env.cluster.wait_for_catch_up().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rate_counts_over_all_nodes() {
+async fn publish_rate_quota_is_cluster_wide() {
     const RATE: u32 = 5;
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "hook", Behaviour::default()).await;
-    limit(
-        &world,
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "hook", ResponseScript::default())
+        .await;
+    set_quota(
+        &env,
         v1::Quota {
             events_per_second: RATE,
             ..v1::Quota::default()
@@ -49,9 +51,9 @@ async fn a_rate_counts_over_all_nodes() {
     )
     .await;
 
-    let (begin, mut accepted, mut refused) = (Instant::now(), 0_u32, 0);
-    while begin.elapsed() < Duration::from_secs(5) {
-        for api in world.cluster.apis() {
+    let (started_at, mut accepted, mut rejected) = (Instant::now(), 0_u32, 0);
+    while started_at.elapsed() < Duration::from_secs(5) {
+        for api in env.cluster.apis() {
             match api.publish(event("acme", "hook.made", "{}")).await {
                 Ok(_) => accepted += 1,
                 Err(status) => {
@@ -59,51 +61,53 @@ async fn a_rate_counts_over_all_nodes() {
                         (status.code(), reason(&status).as_deref()),
                         (Code::ResourceExhausted, Some("QUOTA_EXCEEDED"))
                     );
-                    refused += 1;
+                    rejected += 1;
                 }
             }
         }
     }
 
     // Allow for a burst of one second's quota, and for calls that were in flight.
-    let most = (begin.elapsed().as_secs_f64() + 1.0) * f64::from(RATE) + 10.0;
+    let most = (started_at.elapsed().as_secs_f64() + 1.0) * f64::from(RATE) + 10.0;
     assert!(
-        refused > 0 && accepted >= 4 * RATE && f64::from(accepted) < most,
+        rejected > 0 && accepted >= 4 * RATE && f64::from(accepted) < most,
         "{accepted} of {most}"
     );
-    world.arrived(&hook, accepted as usize).await;
+    env.wait_for_events(&hook, accepted as usize).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn deliveries_that_wait_are_bounded_and_make_room_once_they_are_made() {
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "hook", Behaviour::default()).await;
-    limit(
-        &world,
+async fn backlog_quota_rejects_until_deliveries_finish() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "hook", ResponseScript::default())
+        .await;
+    set_quota(
+        &env,
         v1::Quota {
             deliveries_waiting: 50,
             ..v1::Quota::default()
         },
     )
     .await;
-    let api = world.api();
+    let api = env.api();
     api.pause("acme", "hook").await.unwrap();
 
     let mut accepted = 0;
-    let refused = loop {
+    let rejected = loop {
         match api.publish(event("acme", "hook.made", "{}")).await {
             Ok(_) => accepted += 1,
             Err(status) => break status,
         }
     };
-    assert_eq!(reason(&refused).as_deref(), Some("QUOTA_EXCEEDED"));
+    assert_eq!(reason(&rejected).as_deref(), Some("QUOTA_EXCEEDED"));
     assert!(accepted >= 50);
     api.resume("acme", "hook").await.unwrap();
-    world.arrived(&hook, accepted).await;
+    env.wait_for_events(&hook, accepted).await;
 
-    harness::eventually::eventually("there is room", crate::world::SOON, || async {
-        let made = api.publish(event("acme", "hook.made", "{}")).await;
-        made.map(drop).map_err(|status| status.to_string())
+    harness::eventually::eventually("there is room", crate::test_env::WAIT_TIMEOUT, || async {
+        let published = api.publish(event("acme", "hook.made", "{}")).await;
+        published.map(drop).map_err(|status| status.to_string())
     })
     .await;
 }

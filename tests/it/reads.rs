@@ -2,23 +2,24 @@
 
 use std::time::{Duration, Instant};
 
-use harness::api_client::{at_least, event, linearizable, local};
-use harness::behaviour::Behaviour;
-use harness::cluster::Shape;
+use harness::api_client::{at_least_token, event, linearizable, local_consistency};
+use harness::cluster::ClusterOptions;
 use harness::eventually::eventually;
+use harness::response_script::ResponseScript;
 use pushrail_api::failure::{accepted, reason};
 use pushrail_api::v1;
 use tonic::Code;
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_answers_at_once_with_what_was_just_acknowledged_elsewhere() {
-    let mut world = World::three().await;
-    world.webhook("acme", "orders", Behaviour::default()).await;
-    let leader = world.cluster.leader().await;
-    let writer = world.cluster.api(leader);
-    let followers: Vec<_> = world
+async fn follower_reads_see_just_acknowledged_writes() {
+    let mut env = TestEnv::start_three_nodes().await;
+    env.create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    let leader = env.cluster.leader().await;
+    let writer = env.cluster.api(leader);
+    let followers: Vec<_> = env
         .cluster
         .apis()
         .into_iter()
@@ -33,88 +34,98 @@ async fn a_follower_answers_at_once_with_what_was_just_acknowledged_elsewhere() 
 
         let linear = followers[0].explain("acme", &receipt.event, linearizable()).await;
         let token = followers[1]
-            .explain("acme", &receipt.event, at_least(&receipt.token))
+            .explain("acme", &receipt.event, at_least_token(&receipt.token))
             .await;
 
         let linear = linear.unwrap_or_else(|status| panic!("linearizable, event {number}: {status}"));
         let token = token.unwrap_or_else(|status| panic!("at least, event {number}: {status}"));
-        for story in [linear, token] {
-            assert_eq!(story.event.unwrap().event, receipt.event);
-            assert!(!story.applied.is_empty() && story.age.is_some());
+        for explanation in [linear, token] {
+            assert_eq!(explanation.event.unwrap().event, receipt.event);
+            assert!(!explanation.applied.is_empty() && explanation.age.is_some());
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_state_that_an_answer_names_can_be_asked_for_elsewhere() {
-    let mut world = World::three().await;
-    world.webhook("acme", "orders", Behaviour::default()).await;
-    let (here, there) = (world.cluster.api(1), world.cluster.api(2));
+async fn read_token_is_valid_on_other_nodes() {
+    let mut env = TestEnv::start_three_nodes().await;
+    env.create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    let (here, there) = (env.cluster.api(1), env.cluster.api(2));
     let receipt = here.publish(event("acme", "orders.paid", "{}")).await.unwrap();
-    let story = here
+    let explanation = here
         .explain("acme", &receipt.event, linearizable())
         .await
         .unwrap();
 
     let elsewhere = there
-        .explain("acme", &receipt.event, at_least(&story.applied))
+        .explain("acme", &receipt.event, at_least_token(&explanation.applied))
         .await
         .unwrap();
 
-    assert_eq!(elsewhere.event, story.event);
+    assert_eq!(elsewhere.event, explanation.event);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_that_is_cut_off_says_how_old_its_answer_is_and_claims_nothing_more() {
-    let mut world = World::of(Shape::three().cuttable()).await;
-    world.webhook("acme", "orders", Behaviour::default()).await;
-    let leader = world.cluster.leader().await;
-    let follower = world.cluster.follower().await;
-    let before = world
+async fn isolated_follower_serves_only_stale_local_reads() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_network_faults()).await;
+    env.create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    let leader = env.cluster.leader().await;
+    let follower = env.cluster.follower().await;
+    let before = env
         .cluster
         .api(leader)
         .publish(event("acme", "orders.paid", "{}"))
         .await
         .unwrap();
-    let lonely = world.cluster.api(follower);
-    lonely
-        .explain("acme", &before.event, at_least(&before.token))
+    let isolated = env.cluster.api(follower);
+    isolated
+        .explain("acme", &before.event, at_least_token(&before.token))
         .await
         .unwrap();
 
-    world.cluster.network().isolate(follower);
-    let after = world
+    env.cluster.network().isolate(follower);
+    let after = env
         .cluster
         .api(leader)
         .publish(event("acme", "orders.paid", "{}"))
         .await
         .unwrap();
-    let asked = Instant::now();
-    let linear = lonely
+    let requested_at = Instant::now();
+    let linear = isolated
         .explain("acme", &before.event, linearizable())
         .await
         .unwrap_err();
-    let linear_took = asked.elapsed();
-    let asked = Instant::now();
-    let token = lonely
-        .explain("acme", &after.event, at_least(&after.token))
+    let linear_took = requested_at.elapsed();
+    let requested_at = Instant::now();
+    let token = isolated
+        .explain("acme", &after.event, at_least_token(&after.token))
         .await
         .unwrap_err();
-    let token_took = asked.elapsed();
-    let unknown = lonely.explain("acme", &after.event, local()).await.unwrap_err();
-    let known = lonely.explain("acme", &before.event, local()).await.unwrap();
-    world.cluster.network().heal();
-    let healed = eventually("it catches up", SOON, || async {
-        let story = lonely.explain("acme", &after.event, at_least(&after.token)).await;
-        story.map_err(|status| status.to_string())
+    let token_took = requested_at.elapsed();
+    let unknown = isolated
+        .explain("acme", &after.event, local_consistency())
+        .await
+        .unwrap_err();
+    let known = isolated
+        .explain("acme", &before.event, local_consistency())
+        .await
+        .unwrap();
+    env.cluster.network().heal();
+    let healed = eventually("it catches up", WAIT_TIMEOUT, || async {
+        let explanation = isolated
+            .explain("acme", &after.event, at_least_token(&after.token))
+            .await;
+        explanation.map_err(|status| status.to_string())
     })
     .await;
 
-    for (refused, took) in [(&linear, linear_took), (&token, token_took)] {
-        assert_eq!(refused.code(), Code::Unavailable, "{refused:?}");
+    for (rejected, took) in [(&linear, linear_took), (&token, token_took)] {
+        assert_eq!(rejected.code(), Code::Unavailable, "{rejected:?}");
         assert!(
-            reason(refused).is_some() && accepted(refused).is_none(),
-            "{refused:?}"
+            reason(rejected).is_some() && accepted(rejected).is_none(),
+            "{rejected:?}"
         );
         assert!(took < Duration::from_millis(5500), "{took:?}");
     }
@@ -128,17 +139,19 @@ async fn a_follower_that_is_cut_off_says_how_old_its_answer_is_and_claims_nothin
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_tenant_sees_another_s_event_nor_is_a_token_guessed() {
-    let mut world = World::three().await;
-    world.webhook("acme", "orders", Behaviour::default()).await;
-    world.webhook("globex", "orders", Behaviour::default()).await;
-    let receipt = world
+async fn rejects_cross_tenant_reads_and_forged_tokens() {
+    let mut env = TestEnv::start_three_nodes().await;
+    env.create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    env.create_webhook("globex", "orders", ResponseScript::default())
+        .await;
+    let receipt = env
         .api()
         .publish(event("acme", "orders.paid", "{}"))
         .await
         .unwrap();
 
-    let foreign = world
+    let foreign = env
         .api()
         .explain("globex", &receipt.event, linearizable())
         .await
@@ -148,10 +161,10 @@ async fn no_tenant_sees_another_s_event_nor_is_a_token_guessed() {
         event: receipt.event.clone(),
         consistency: Some(linearizable()),
     };
-    let foreign_get = world.api().events().get(request).await.unwrap_err();
-    let made_up = world
+    let foreign_get = env.api().events().get(request).await.unwrap_err();
+    let made_up = env
         .api()
-        .explain("acme", &receipt.event, at_least("tok_nonsense"))
+        .explain("acme", &receipt.event, at_least_token("tok_nonsense"))
         .await
         .unwrap_err();
 
@@ -163,25 +176,29 @@ async fn no_tenant_sees_another_s_event_nor_is_a_token_guessed() {
 /// Checks that Nagle's algorithm is off. It would delay a small response until the caller acknowledges the previous
 /// one, which takes 40 ms. The test uses the fastest of many calls, so that a busy machine does not affect it.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_small_answer_is_not_held_back() {
-    let mut world = World::three().await;
-    world.webhook("acme", "orders", Behaviour::default()).await;
-    let follower = world.cluster.api(world.cluster.follower().await);
+async fn small_responses_are_not_delayed_by_nagle() {
+    let mut env = TestEnv::start_three_nodes().await;
+    env.create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    let follower = env.cluster.api(env.cluster.follower().await);
     let receipt = follower
         .publish(event("acme", "orders.paid", "{}"))
         .await
         .unwrap();
 
     follower
-        .explain("acme", &receipt.event, at_least(&receipt.token))
+        .explain("acme", &receipt.event, at_least_token(&receipt.token))
         .await
         .unwrap();
 
     let mut quickest = [Duration::MAX; 3];
     for number in 0..20 {
-        let begun = Instant::now();
-        follower.explain("acme", &receipt.event, local()).await.unwrap();
-        let told = Instant::now();
+        let started_at = Instant::now();
+        follower
+            .explain("acme", &receipt.event, local_consistency())
+            .await
+            .unwrap();
+        let responded_at = Instant::now();
         follower
             .explain("acme", &receipt.event, linearizable())
             .await
@@ -189,8 +206,12 @@ async fn a_small_answer_is_not_held_back() {
         let confirmed = Instant::now();
         let next = event("acme", "orders.paid", format!("{number}"));
         follower.publish(next).await.unwrap();
-        let took = [told - begun, confirmed - told, confirmed.elapsed()];
-        quickest = std::array::from_fn(|of| quickest[of].min(took[of]));
+        let took = [
+            responded_at - started_at,
+            confirmed - responded_at,
+            confirmed.elapsed(),
+        ];
+        quickest = std::array::from_fn(|index| quickest[index].min(took[index]));
     }
 
     assert!(

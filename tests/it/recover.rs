@@ -1,91 +1,102 @@
 //! Tests that a destination catches up after an outage, that jobs report which deliveries succeeded, and that a
 //! backfill sends events that were never routed to a destination.
 
-use harness::behaviour::Behaviour;
-use harness::cluster::Shape;
+use harness::cluster::ClusterOptions;
+use harness::response_script::ResponseScript;
 use serde_json::json;
 
 use crate::private::OLD_KEY;
-use crate::retention::seconds_later;
-use crate::terminal::{Terminal, has};
-use crate::world::World;
+use crate::retention::set_clocks_seconds_ahead;
+use crate::terminal::{CliTerminal, assert_contains};
+use crate::test_env::TestEnv;
 
 const RECOVER: &str = "pushrail deliveries recover --destination shop";
 const BACKFILL: &str = "pushrail deliveries backfill --destination shop --since 1h";
 
 /// Starts a cluster with two webhooks. `hook` has a route. `shop` has no route, and its retry delay is hours long.
-async fn with_shop() -> (World, Terminal) {
-    let mut world = World::of(Shape::three().set(&format!("credentials.keys={OLD_KEY}"))).await;
-    world.webhook("acme", "hook", Behaviour::default()).await;
-    let terminal = Terminal::of(&mut world);
-    let url = world.receiver.url("/shop");
-    terminal.runs(&format!(
+async fn start_with_two_webhooks() -> (TestEnv, CliTerminal) {
+    let mut env =
+        TestEnv::start(ClusterOptions::three_nodes().with_setting(&format!("credentials.keys={OLD_KEY}")))
+            .await;
+    env.create_webhook("acme", "hook", ResponseScript::default())
+        .await;
+    let terminal = CliTerminal::new(&mut env);
+    let url = env.receiver.url("/shop");
+    terminal.run_ok(&format!(
         "pushrail destinations create shop --url {url} --retry-waits 5h,5h"
     ));
-    (world, terminal)
+    (env, terminal)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_recovery_sends_what_waits_and_what_is_dead_and_reports_what_arrived() {
-    let (world, terminal) = with_shop().await;
-    terminal.runs("pushrail routes create shop --pattern '**' --destination shop");
-    for (status, words) in [(503, "retry 1"), (401, "⇒ dead")] {
-        world.receiver.script("/shop", Behaviour::always(status));
-        terminal.story_says(&terminal.publish("{}"), words).await;
+async fn recovery_sends_pending_and_dead_deliveries() {
+    let (env, terminal) = start_with_two_webhooks().await;
+    terminal.run_ok("pushrail routes create shop --pattern '**' --destination shop");
+    for (status, expected) in [(503, "retry 1"), (401, "⇒ dead")] {
+        env.receiver.set_script("/shop", ResponseScript::always(status));
+        terminal
+            .wait_for_explanation(&terminal.publish("{}"), expected)
+            .await;
     }
-    has(
-        &terminal.runs(&format!("{RECOVER} --dry-run")),
+    assert_contains(
+        &terminal.run_ok(&format!("{RECOVER} --dry-run")),
         "waiting       1\ndead letters  1",
     );
 
-    world.receiver.script("/shop", Behaviour::always(503));
-    let refused = terminal.exits(1, &format!("{RECOVER} --wait"));
-    has(
-        &refused,
+    env.receiver.set_script("/shop", ResponseScript::always(503));
+    let rejected = terminal.run_expecting_code(1, &format!("{RECOVER} --wait"));
+    assert_contains(
+        &rejected,
         "0 delivered, 2 failed and will be retried, 0 not attempted yet",
     );
     let replay = "pushrail deliveries replay --destination shop --since 1h";
-    has(&terminal.exits(0, replay), "pushrail deliveries recover");
+    assert_contains(
+        &terminal.run_expecting_code(0, replay),
+        "pushrail deliveries recover",
+    );
 
     // Status 410 disables the destination, and a recovery enables it again.
-    world.receiver.script("/shop", Behaviour::always(410));
-    terminal.exits(1, "pushrail deliveries retry --all --destination shop --wait");
+    env.receiver.set_script("/shop", ResponseScript::always(410));
+    terminal.run_expecting_code(1, "pushrail deliveries retry --all --destination shop --wait");
     terminal.publish("{}");
-    world.receiver.script("/shop", Behaviour::default());
-    let job = terminal.json(&format!("{RECOVER} --wait --request-id once"));
+    env.receiver.set_script("/shop", ResponseScript::default());
+    let job = terminal.run_json(&format!("{RECOVER} --wait --request-id once"));
     assert_eq!(
         (&job["job"]["total"], &job["job"]["outcome"]["delivered"]),
         (&json!(3), &json!(3))
     );
 
     // A recovery resumes a paused destination only with `--resume`, and never if the request is a repeat.
-    terminal.runs("pushrail destinations pause shop");
+    terminal.run_ok("pushrail destinations pause shop");
     terminal.publish("{}");
-    has(&terminal.exits(2, RECOVER), "--resume");
-    terminal.runs(&format!("{RECOVER} --resume --request-id once"));
-    has(&terminal.runs("pushrail destinations get shop"), "paused");
-    has(
-        &terminal.runs(&format!("{RECOVER} --resume --wait")),
+    assert_contains(&terminal.run_expecting_code(2, RECOVER), "--resume");
+    terminal.run_ok(&format!("{RECOVER} --resume --request-id once"));
+    assert_contains(&terminal.run_ok("pushrail destinations get shop"), "paused");
+    assert_contains(
+        &terminal.run_ok(&format!("{RECOVER} --resume --wait")),
         "1 delivered, 0 failed, 0 not attempted yet",
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backfill_sends_what_the_current_routes_select_and_counts_the_rest() {
-    let (world, terminal) = with_shop().await;
-    let [wanted, _, odd, erased] =
+async fn backfill_sends_events_matching_current_routes() {
+    let (env, terminal) = start_with_two_webhooks().await;
+    let [matching, _, odd, erased] =
         [r#"{"a":{"n":2}}"#, r#"{"a":{"n":0}}"#, "{}", r#"{"a":{"n":2}}"#].map(|data| terminal.publish(data));
-    terminal.runs(&format!("pushrail events expunge {erased} --yes"));
-    terminal.runs("pushrail publish --type user.made --data '{}'");
-    terminal.runs("age-keygen -o me.key; pushrail tenants update acme --recipient $(age-keygen -y me.key)");
+    terminal.run_ok(&format!("pushrail events expunge {erased} --yes"));
+    terminal.run_ok("pushrail publish --type user.made --data '{}'");
+    terminal.run_ok("age-keygen -o me.key; pushrail tenants update acme --recipient $(age-keygen -y me.key)");
     terminal.publish(r#"{"a":{"n":2}}"#);
     terminal
-        .runs("pushrail routes create shop --pattern 'hook.*' --destination shop --filter 'data.a.n > 1'");
+        .run_ok("pushrail routes create shop --pattern 'hook.*' --destination shop --filter 'data.a.n > 1'");
     let replay = "pushrail deliveries replay --destination shop --since 1h";
-    has(&terminal.exits(0, replay), "pushrail deliveries backfill");
+    assert_contains(
+        &terminal.run_expecting_code(0, replay),
+        "pushrail deliveries backfill",
+    );
 
-    let counted = terminal.json(&format!("{BACKFILL} --dry-run"))["count"].clone();
-    let sent = terminal.exits(7, &format!("{BACKFILL} --wait"));
+    let counted = terminal.run_json(&format!("{BACKFILL} --dry-run"))["count"].clone();
+    let sent = terminal.run_expecting_code(7, &format!("{BACKFILL} --wait"));
 
     assert_eq!(
         (&counted["to_send"], &counted["filter_failed"]),
@@ -94,88 +105,99 @@ async fn a_backfill_sends_what_the_current_routes_select_and_counts_the_rest() {
     for reason in ["no_route", "filtered", "private", "erased"] {
         assert_eq!(counted["skipped"][reason], 1, "{counted}");
     }
-    has(
+    assert_contains(
         &sent,
         "1 delivered, 1 failed (became dead letters or were taken over",
     );
     assert_eq!(
-        world.receiver.taken("/shop").into_keys().collect::<Vec<_>>(),
-        [wanted.as_str()]
+        env.receiver
+            .accepted_counts("/shop")
+            .into_keys()
+            .collect::<Vec<_>>(),
+        [matching.as_str()]
     );
     terminal
-        .story_says(&wanted, "added later by the backfill job job_")
+        .wait_for_explanation(&matching, "added later by the backfill job job_")
         .await;
-    terminal.story_says(&odd, "its filter failed").await;
-    has(&terminal.runs(&format!("{BACKFILL} --wait")), "2 already routed");
-    has(&terminal.runs("pushrail changes list -o json"), "backfill");
+    terminal.wait_for_explanation(&odd, "its filter failed").await;
+    assert_contains(
+        &terminal.run_ok(&format!("{BACKFILL} --wait")),
+        "2 already routed",
+    );
+    assert_contains(&terminal.run_ok("pushrail changes list -o json"), "backfill");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backfill_continues_under_a_new_leader_and_sends_each_event() {
-    let (mut world, terminal) = with_shop().await;
-    terminal.runs(r#"seq 300 | sed 's/.*/{"type":"user.made","data":&}/' | pushrail publish --batch-file -"#);
-    terminal.runs("pushrail routes create shop --pattern '**' --destination shop --filter 'data % 2 == 0'");
-    let job = terminal.runs(&format!("{BACKFILL} --rate-limit 50 -o name"));
+async fn backfill_continues_under_new_leader() {
+    let (mut env, terminal) = start_with_two_webhooks().await;
+    terminal
+        .run_ok(r#"seq 300 | sed 's/.*/{"type":"user.made","data":&}/' | pushrail publish --batch-file -"#);
+    terminal.run_ok("pushrail routes create shop --pattern '**' --destination shop --filter 'data % 2 == 0'");
+    let job = terminal.run_ok(&format!("{BACKFILL} --rate-limit 50 -o name"));
 
-    let leader = world.cluster.leader().await;
-    world.cluster.kill(leader);
+    let leader = env.cluster.leader().await;
+    env.cluster.kill(leader);
 
-    let terminal = Terminal::at(&mut world.cluster, leader % 3 + 1);
+    let terminal = CliTerminal::for_node(&mut env.cluster, leader % 3 + 1);
     let get = format!("pushrail jobs get {job} || true");
     terminal
-        .says(&get, "150 delivered, 0 failed, 0 not attempted yet")
+        .wait_for_output(&get, "150 delivered, 0 failed, 0 not attempted yet")
         .await;
-    terminal.says(&get, "150 excluded by a filter").await;
-    assert_eq!(world.receiver.taken("/shop").len(), 150);
+    terminal.wait_for_output(&get, "150 excluded by a filter").await;
+    assert_eq!(env.receiver.accepted_counts("/shop").len(), 150);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backfill_leaves_half_of_the_quota_of_waiting_deliveries_for_new_events() {
-    let (world, terminal) = with_shop().await;
-    terminal.runs(r#"seq 30 | sed 's/.*/{"type":"user.made","data":&}/' | pushrail publish --batch-file -"#);
-    terminal.runs("pushrail routes create shop --pattern 'user.*' --destination shop");
-    terminal.runs("pushrail tenants update acme --max-deliveries-waiting 6");
-    world.receiver.script("/shop", Behaviour::always(503));
+async fn backfill_uses_at_most_half_of_backlog_quota() {
+    let (env, terminal) = start_with_two_webhooks().await;
+    terminal
+        .run_ok(r#"seq 30 | sed 's/.*/{"type":"user.made","data":&}/' | pushrail publish --batch-file -"#);
+    terminal.run_ok("pushrail routes create shop --pattern 'user.*' --destination shop");
+    terminal.run_ok("pushrail tenants update acme --max-deliveries-waiting 6");
+    env.receiver.set_script("/shop", ResponseScript::always(503));
 
-    let job = terminal.runs(&format!("{BACKFILL} -o name"));
+    let job = terminal.run_ok(&format!("{BACKFILL} -o name"));
 
     let get = format!("pushrail jobs get {job} || true");
     terminal
-        .says(&get, "3 failed and will be retried, 0 not attempted yet")
+        .wait_for_output(&get, "3 failed and will be retried, 0 not attempted yet")
         .await;
-    terminal.story_says(&terminal.publish("{}"), "⇒ delivered").await;
-    world.receiver.script("/shop", Behaviour::default());
-    terminal.runs(RECOVER);
-    terminal.says(&get, "27 delivered").await;
-    assert_eq!(world.receiver.taken("/shop").len(), 30);
+    terminal
+        .wait_for_explanation(&terminal.publish("{}"), "⇒ delivered")
+        .await;
+    env.receiver.set_script("/shop", ResponseScript::default());
+    terminal.run_ok(RECOVER);
+    terminal.wait_for_output(&get, "27 delivered").await;
+    assert_eq!(env.receiver.accepted_counts("/shop").len(), 30);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn retention_keeps_the_payload_that_a_backfill_still_has_to_deliver() {
-    let mut world = World::of(Shape::three().settable_walls()).await;
-    world.webhook("acme", "hook", Behaviour::default()).await;
-    let (terminal, url) = (Terminal::of(&mut world), world.receiver.url("/shop"));
-    terminal.runs("pushrail tenants update acme --keep-events 1d");
-    let [owed, other] = [r#"{"n":1}"#, r#"{"n":2}"#].map(|data| terminal.publish(data));
-    world.comes_to_rest().await;
-    terminal.runs(&format!(
+async fn retention_keeps_payloads_needed_by_backfill() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_fake_clocks()).await;
+    env.create_webhook("acme", "hook", ResponseScript::default())
+        .await;
+    let (terminal, url) = (CliTerminal::new(&mut env), env.receiver.url("/shop"));
+    terminal.run_ok("pushrail tenants update acme --keep-events 1d");
+    let [pending, other] = [r#"{"n":1}"#, r#"{"n":2}"#].map(|data| terminal.publish(data));
+    env.wait_until_idle().await;
+    terminal.run_ok(&format!(
         "pushrail destinations create shop --url {url} --pattern '**' --filter 'data.n == 1'"
     ));
-    world.receiver.script("/shop", Behaviour::always(400));
-    terminal.exits(1, &format!("{BACKFILL} --wait"));
+    env.receiver.set_script("/shop", ResponseScript::always(400));
+    terminal.run_expecting_code(1, &format!("{BACKFILL} --wait"));
 
-    seconds_later(&mut world, 3 * 86_400).await;
+    set_clocks_seconds_ahead(&mut env, 3 * 86_400).await;
 
     let explain = format!("pushrail events explain {other} 2>&1 || true");
-    terminal.says(&explain, "there is no event").await;
-    world.receiver.script("/shop", Behaviour::default());
-    has(&terminal.runs(&format!("{RECOVER} --wait")), "1 delivered");
-    has(
-        &terminal.runs(&format!("pushrail events explain {owed}")),
+    terminal.wait_for_output(&explain, "there is no event").await;
+    env.receiver.set_script("/shop", ResponseScript::default());
+    assert_contains(&terminal.run_ok(&format!("{RECOVER} --wait")), "1 delivered");
+    assert_contains(
+        &terminal.run_ok(&format!("pushrail events explain {pending}")),
         "backfill",
     );
     assert_eq!(
-        world.receiver.requests().last().unwrap().body,
+        env.receiver.requests().last().unwrap().body,
         r#"{"n":1}"#.as_bytes()
     );
 }

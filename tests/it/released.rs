@@ -6,17 +6,17 @@ use std::path::Path;
 use std::process::Command;
 
 use harness::process::pushrail_binary;
-use harness::released::{RELEASES, data_format, unpack};
+use harness::released::{RELEASES, data_format, unpack_data};
 use prost::Message as _;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
 use serde_json::Value;
 
 #[test]
-fn every_command_and_flag_of_a_release_is_known() {
+fn released_commands_and_flags_still_exist() {
     for release in RELEASES {
-        let kept = tempfile::tempdir().unwrap();
-        unpack(release, kept.path());
-        let known = fs::read_to_string(kept.path().join("cli.txt")).unwrap();
+        let release_dir = tempfile::tempdir().unwrap();
+        unpack_data(release, release_dir.path());
+        let known = fs::read_to_string(release_dir.path().join("cli.txt")).unwrap();
         let mut flags: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for line in known.lines() {
             match line.split_once("--") {
@@ -34,7 +34,7 @@ fn every_command_and_flag_of_a_release_is_known() {
             assert!(help.status.success(), "`{command}` is gone");
             let text = String::from_utf8(help.stdout).unwrap();
             let offered: Vec<&str> = text
-                .split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-')
+                .split(|character: char| !character.is_ascii_alphanumeric() && character != '-')
                 .filter_map(|word| word.strip_prefix("--"))
                 .collect();
             for flag in flags {
@@ -45,30 +45,30 @@ fn every_command_and_flag_of_a_release_is_known() {
 }
 
 #[test]
-fn the_configuration_of_a_release_is_taken() {
+fn released_configuration_is_accepted() {
     for release in RELEASES {
-        let kept = tempfile::tempdir().unwrap();
-        unpack(release, kept.path());
-        let file = kept.path().join("node.toml");
+        let release_dir = tempfile::tempdir().unwrap();
+        unpack_data(release, release_dir.path());
+        let file = release_dir.path().join("node.toml");
         let checked = Command::new(pushrail_binary())
             .args(["config", "check", "--config"])
             .arg(&file)
             .output()
             .unwrap();
 
-        let said = String::from_utf8_lossy(&checked.stderr);
-        assert!(checked.status.success(), "{said}");
+        let stderr = String::from_utf8_lossy(&checked.stderr);
+        assert!(checked.status.success(), "{stderr}");
     }
 }
 
 #[test]
-fn nothing_of_a_released_api_is_gone_or_means_something_else() {
-    let now = parts(pushrail_api::FILE_DESCRIPTOR_SET);
+fn grpc_api_is_backward_compatible() {
+    let now = descriptor_items(pushrail_api::FILE_DESCRIPTOR_SET);
     for release in RELEASES {
-        let kept = tempfile::tempdir().unwrap();
-        unpack(release, kept.path());
-        let then = fs::read(kept.path().join("descriptor.bin")).unwrap();
-        for (name, part) in parts(&then) {
+        let release_dir = tempfile::tempdir().unwrap();
+        unpack_data(release, release_dir.path());
+        let released = fs::read(release_dir.path().join("descriptor.bin")).unwrap();
+        for (name, part) in descriptor_items(&released) {
             assert_eq!(now.get(&name), Some(&part), "{name}");
         }
     }
@@ -76,15 +76,15 @@ fn nothing_of_a_released_api_is_gone_or_means_something_else() {
 
 /// Returns each field, enum value and method of a protobuf descriptor, keyed by its full name. Each entry lists the
 /// properties that callers depend on.
-fn parts(descriptor: &[u8]) -> BTreeMap<String, String> {
+fn descriptor_items(descriptor: &[u8]) -> BTreeMap<String, String> {
     let mut parts = BTreeMap::new();
     for file in FileDescriptorSet::decode(descriptor).unwrap().file {
         let package = file.package().to_owned();
         for message in &file.message_type {
-            of_message(&package, message, &mut parts);
+            collect_message_items(&package, message, &mut parts);
         }
         for choice in &file.enum_type {
-            of_enum(&package, choice, &mut parts);
+            collect_enum_items(&package, choice, &mut parts);
         }
         for service in &file.service {
             for method in &service.method {
@@ -102,21 +102,21 @@ fn parts(descriptor: &[u8]) -> BTreeMap<String, String> {
     parts
 }
 
-fn of_message(outer: &str, message: &DescriptorProto, parts: &mut BTreeMap<String, String>) {
+fn collect_message_items(outer: &str, message: &DescriptorProto, parts: &mut BTreeMap<String, String>) {
     let name = format!("{outer}.{}", message.name());
     for field in &message.field {
         let kind = (field.number(), field.label(), field.r#type(), field.type_name());
         parts.insert(format!("{name}.{}", field.name()), format!("{kind:?}"));
     }
     for nested in &message.nested_type {
-        of_message(&name, nested, parts);
+        collect_message_items(&name, nested, parts);
     }
     for choice in &message.enum_type {
-        of_enum(&name, choice, parts);
+        collect_enum_items(&name, choice, parts);
     }
 }
 
-fn of_enum(outer: &str, choice: &EnumDescriptorProto, parts: &mut BTreeMap<String, String>) {
+fn collect_enum_items(outer: &str, choice: &EnumDescriptorProto, parts: &mut BTreeMap<String, String>) {
     for value in &choice.value {
         let name = format!("{outer}.{}.{}", choice.name(), value.name());
         parts.insert(name, value.number().to_string());
@@ -124,32 +124,36 @@ fn of_enum(outer: &str, choice: &EnumDescriptorProto, parts: &mut BTreeMap<Strin
 }
 
 #[test]
-fn what_is_kept_of_a_release_is_whole() {
+fn release_fixtures_are_complete() {
     for release in RELEASES {
-        let kept = tempfile::tempdir().unwrap();
-        unpack(release, kept.path());
-        let there = |name: &str| Path::exists(&kept.path().join(name));
-        assert!(["1", "2", "3", "keys"].into_iter().all(there), "{release}");
+        let release_dir = tempfile::tempdir().unwrap();
+        unpack_data(release, release_dir.path());
+        let exists = |name: &str| Path::exists(&release_dir.path().join(name));
+        assert!(["1", "2", "3", "keys"].into_iter().all(exists), "{release}");
     }
 }
 
 #[test]
-fn every_released_http_operation_and_field_is_still_documented() {
+fn http_api_is_backward_compatible() {
     // The first release had no HTTP API.
     for release in RELEASES.into_iter().filter(|release| data_format(release) >= 2) {
-        let kept = tempfile::tempdir().unwrap();
-        unpack(release, kept.path());
+        let release_dir = tempfile::tempdir().unwrap();
+        unpack_data(release, release_dir.path());
 
-        let then = http_parts(&fs::read_to_string(kept.path().join("openapi.json")).unwrap());
-        let now = http_parts(pushrail_api::openapi::text());
+        let released = openapi_items(&fs::read_to_string(release_dir.path().join("openapi.json")).unwrap());
+        let now = openapi_items(pushrail_api::openapi::text());
 
-        assert!(then.len() > 500, "{then:?}");
-        assert_eq!(then.difference(&now).collect::<Vec<_>>(), [""; 0], "{release}");
+        assert!(released.len() > 500, "{released:?}");
+        assert_eq!(
+            released.difference(&now).collect::<Vec<_>>(),
+            [""; 0],
+            "{release}"
+        );
     }
 }
 
 /// Lists the operations, parameters, fields and enum values of an OpenAPI document.
-fn http_parts(document: &str) -> BTreeSet<String> {
+fn openapi_items(document: &str) -> BTreeSet<String> {
     let document: Value = serde_json::from_str(document).unwrap();
     let entries = |value: &Value| value.as_object().cloned().unwrap_or_default();
     let items = |value: &Value| value.as_array().cloned().unwrap_or_default();

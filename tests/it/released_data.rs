@@ -12,94 +12,97 @@ use harness::http::{Method, get, request, send};
 use harness::node::Node;
 use harness::ports::{RELEASED_RECEIVER, ReservedPort};
 use harness::process::pushrail_binary;
-use harness::receiver::Receiver;
-use harness::released::{RELEASES, data_format, unpack};
+use harness::receiver::WebhookReceiver;
+use harness::released::{RELEASES, data_format, unpack_data};
 use jiff::Timestamp;
 use serde_json::Value;
 
-use crate::world::SOON;
+use crate::test_env::WAIT_TIMEOUT;
 
 /// Fields with explanatory text, whose wording may change between versions.
-const PROSE: [&str; 2] = ["why", "disabled_why"];
+const PROSE_FIELDS: [&str; 2] = ["why", "disabled_why"];
 /// Fields that depend on the time or on the node.
-const OF_THE_MOMENT: [&str; 5] = ["age", "applied", "applied_index", "owner_node", "next_page_token"];
+const VOLATILE_FIELDS: [&str; 5] = ["age", "applied", "applied_index", "owner_node", "next_page_token"];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_release_stored_opens_whole() {
+async fn data_from_every_release_is_fully_readable() {
     for release in RELEASES {
-        let kept = tempfile::tempdir().unwrap();
-        unpack(release, kept.path());
-        let at = fs::read_to_string(kept.path().join("at")).unwrap();
+        let release_dir = tempfile::tempdir().unwrap();
+        unpack_data(release, release_dir.path());
+        let at = fs::read_to_string(release_dir.path().join("at")).unwrap();
         let at: Timestamp = format!("{}Z", at.trim().replace(' ', "T")).parse().unwrap();
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
-        let expected = fs::read_to_string(kept.path().join("expected.jsonl")).unwrap();
-        let metrics = fs::read_to_string(kept.path().join("metrics.txt"));
-        let mut cluster = opened(kept, at.as_second() - i64::try_from(now.as_secs()).unwrap());
-        cluster.ready().await;
-        cluster.catch_up().await;
+        let expected = fs::read_to_string(release_dir.path().join("expected.jsonl")).unwrap();
+        let metrics = fs::read_to_string(release_dir.path().join("metrics.txt"));
+        let mut cluster = start_on_released_data(
+            release_dir,
+            at.as_second() - i64::try_from(now.as_secs()).unwrap(),
+        );
+        cluster.wait_until_ready().await;
+        cluster.wait_for_catch_up().await;
 
         let ids = cluster.ids().into_iter();
         let servers: Vec<String> = ids
             .map(|id| cluster.node(id).client_address().to_string())
             .collect();
         let servers = servers.join(",");
-        let mut found = told(&servers);
+        let mut found = list_everything(&servers);
         let has_format_2 = data_format(release) >= 2;
         if has_format_2 {
-            found.extend(told_of_format_2(&servers, cluster.node(2).http_address()).await);
+            found.extend(list_format_2_data(&servers, cluster.node(2).http_address()).await);
         }
         let has_format_3 = data_format(release) >= 3;
         if has_format_3 {
             found.extend(format_3_responses(&servers));
         }
 
-        let expected = read(&expected);
+        let expected = parse_saved_responses(&expected);
         assert_eq!(
             expected.keys().collect::<Vec<_>>(),
             found.keys().collect::<Vec<_>>()
         );
-        for (tenant, answers) in &expected {
+        for (tenant, responses) in &expected {
             let now = &found[tenant];
-            assert_eq!(answers.len(), now.len(), "answers about {tenant}");
-            for (then, now) in answers.iter().zip(now) {
-                if let Err(lost) = holds(then, now) {
+            assert_eq!(responses.len(), now.len(), "answers about {tenant}");
+            for (then, now) in responses.iter().zip(now) {
+                if let Err(lost) = check_json_superset(then, now) {
                     panic!("{release}, {tenant}{lost}");
                 }
             }
         }
         if has_format_2 {
-            has_metrics(&mut cluster, &metrics.unwrap()).await;
-            sends_what_waited(&servers).await;
+            assert_released_metrics_exist(&mut cluster, &metrics.unwrap()).await;
+            assert_paused_backlog_is_delivered(&servers).await;
         }
         if has_format_3 {
             assert_idempotency_key_kept(cluster.node(1).http_address()).await;
         }
-        cluster.check();
+        cluster.assert_no_crashes();
     }
 }
 
 /// Starts a release's nodes on their original addresses. Their clocks are offset by `ahead` seconds, so that they show
 /// the time at which the data was stored.
-fn opened(kept: tempfile::TempDir, ahead: i64) -> Cluster {
-    let keys = kept.path().join("keys");
+fn start_on_released_data(release_dir: tempfile::TempDir, ahead: i64) -> Cluster {
+    let keys = release_dir.path().join("keys");
     let settings = [
         "delivery.allowed_networks=127.0.0.0/8".to_owned(),
         format!("credentials.keys_file={}", keys.display()),
     ];
     let nodes = (1..=3_u16).map(|id| {
-        let ports = [0, 1, 2].map(|place| ReservedPort::reserve_fixed(24_000 + id * 10 + place));
-        let mut node = Node::at(id.into(), ports, kept.path(), &settings);
-        fs::rename(kept.path().join(id.to_string()), node.data_dir()).unwrap();
-        node.settable_wall();
-        node.wall().set(ahead);
+        let ports = [0, 1, 2].map(|index| ReservedPort::reserve_fixed(24_000 + id * 10 + index));
+        let mut node = Node::with_ports(id.into(), ports, release_dir.path(), &settings);
+        fs::rename(release_dir.path().join(id.to_string()), node.data_dir()).unwrap();
+        node.enable_fake_wall_clock();
+        node.wall_clock().set_offset(ahead);
         node.start();
         node
     });
-    Cluster::of(nodes.collect(), kept)
+    Cluster::from_nodes(nodes.collect(), release_dir)
 }
 
 /// Runs a command that must succeed, and returns its stdout.
-fn run(servers: &str, line: &str) -> String {
+fn run_cli(servers: &str, line: &str) -> String {
     let mut command = Command::new(pushrail_binary());
     command
         .args(line.split_whitespace())
@@ -111,16 +114,16 @@ fn run(servers: &str, line: &str) -> String {
 }
 
 /// Returns everything that the command line can list, by tenant.
-fn told(servers: &str) -> BTreeMap<String, Vec<Value>> {
-    let run = |line: &str| run(servers, line);
+fn list_everything(servers: &str) -> BTreeMap<String, Vec<Value>> {
+    let run = |line: &str| run_cli(servers, line);
     let mut all = BTreeMap::new();
     for tenant in run("tenants list -o name").lines() {
-        let mut answers = run(&format!("tenants get {tenant} -o json"));
+        let mut responses = run(&format!("tenants get {tenant} -o json"));
         for noun in ["destinations", "routes", "deliveries", "attempts", "changes"] {
-            answers += &run(&format!("{noun} list --tenant {tenant} --all -o json"));
+            responses += &run(&format!("{noun} list --tenant {tenant} --all -o json"));
         }
         for destination in run(&format!("destinations list --tenant {tenant} --all -o name")).lines() {
-            answers += &run(&format!(
+            responses += &run(&format!(
                 "dlq list --tenant {tenant} --destination {destination} --all -o json"
             ));
         }
@@ -132,21 +135,24 @@ fn told(servers: &str) -> BTreeMap<String, Vec<Value>> {
         events.sort_unstable();
         events.dedup();
         for event in events {
-            answers += &run(&format!("events get {event} --tenant {tenant} -o json"));
+            responses += &run(&format!("events get {event} --tenant {tenant} -o json"));
         }
-        all.insert(tenant.to_owned(), values(&answers));
+        all.insert(tenant.to_owned(), parse_json_values(&responses));
     }
     all
 }
 
 /// Reads the extra responses that are saved for releases with data format 2: the lists of API keys, events and jobs,
 /// and the tenants' lists over HTTP. The results are keyed by the headings in `expected.jsonl`.
-async fn told_of_format_2(servers: &str, http: SocketAddr) -> BTreeMap<String, Vec<Value>> {
+async fn list_format_2_data(servers: &str, http: SocketAddr) -> BTreeMap<String, Vec<Value>> {
     let over_http = async |path: String| get(http, &format!("/v1/tenants/{path}")).await.unwrap().1;
-    let mut all = BTreeMap::from([("(all)".to_owned(), values(&run(servers, "keys list -o json")))]);
+    let mut all = BTreeMap::from([(
+        "(all)".to_owned(),
+        parse_json_values(&run_cli(servers, "keys list -o json")),
+    )]);
     for tenant in ["Org_2.Live", "vault", "globex"] {
-        let mut responses = run(servers, &format!("events list --tenant {tenant} --all -o json"));
-        responses += &run(servers, &format!("jobs list --tenant {tenant} -o json"));
+        let mut responses = run_cli(servers, &format!("events list --tenant {tenant} --all -o json"));
+        responses += &run_cli(servers, &format!("jobs list --tenant {tenant} -o json"));
         for list in [
             "",
             "/routes",
@@ -157,10 +163,13 @@ async fn told_of_format_2(servers: &str, http: SocketAddr) -> BTreeMap<String, V
         ] {
             responses += &over_http(format!("{tenant}{list}")).await;
         }
-        all.insert(format!("{tenant} (more)"), values(&responses));
+        all.insert(format!("{tenant} (more)"), parse_json_values(&responses));
     }
     let by_attribute = over_http("Org_2.Live/events?attributes[step]=3".to_owned()).await;
-    all.insert("Org_2.Live (by attribute)".to_owned(), values(&by_attribute));
+    all.insert(
+        "Org_2.Live (by attribute)".to_owned(),
+        parse_json_values(&by_attribute),
+    );
     all
 }
 
@@ -168,12 +177,15 @@ async fn told_of_format_2(servers: &str, http: SocketAddr) -> BTreeMap<String, V
 /// `expected.jsonl`.
 fn format_3_responses(servers: &str) -> BTreeMap<String, Vec<Value>> {
     let settings = ["event-types list", "portal get", "issuer get"]
-        .map(|command| run(servers, &format!("{command} -o json")));
+        .map(|command| run_cli(servers, &format!("{command} -o json")));
     let tenant = ["events list --all", "jobs list", "issuer subject"]
-        .map(|command| run(servers, &format!("{command} --tenant third -o json")));
+        .map(|command| run_cli(servers, &format!("{command} --tenant third -o json")));
     BTreeMap::from([
-        ("(cluster settings)".to_owned(), values(&settings.concat())),
-        ("third (more)".to_owned(), values(&tenant.concat())),
+        (
+            "(cluster settings)".to_owned(),
+            parse_json_values(&settings.concat()),
+        ),
+        ("third (more)".to_owned(), parse_json_values(&tenant.concat())),
     ])
 }
 
@@ -184,29 +196,29 @@ async fn assert_idempotency_key_kept(http: SocketAddr) {
         .header("idempotency-key", "t1")
         .body(r#"{"n":1}"#);
     let (_, body) = send(publish).await.unwrap();
-    assert_eq!(values(&body)[0]["duplicate"], true, "{body}");
+    assert_eq!(parse_json_values(&body)[0]["duplicate"], true, "{body}");
 }
 
 /// Checks that some node still exports each metric of a release. Each line of `released` has a metric's name and type.
-async fn has_metrics(cluster: &mut Cluster, released: &str) {
+async fn assert_released_metrics_exist(cluster: &mut Cluster, released: &str) {
     let addresses = cluster.http_addresses();
-    eventually("every released metric is there", SOON, || async {
+    eventually("every released metric is there", WAIT_TIMEOUT, || async {
         let mut pages = String::new();
         for address in &addresses {
             pages += &get(*address, "/metrics").await?.1;
         }
-        let gone = released
+        let missing = released
             .lines()
             .find(|metric| !pages.contains(&format!("# TYPE {metric}\n")));
-        gone.map_or(Ok(()), |metric| Err(format!("{metric} is gone")))
+        missing.map_or(Ok(()), |metric| Err(format!("{metric} is gone")))
     })
     .await;
 }
 
 /// Resumes the destinations that are paused in the data of formats 2 and 3, and checks that their events arrive in
 /// order, transformed and decrypted.
-async fn sends_what_waited(servers: &str) {
-    let receiver = Receiver::on(ReservedPort::reserve_fixed(RELEASED_RECEIVER)).await;
+async fn assert_paused_backlog_is_delivered(servers: &str) {
+    let receiver = WebhookReceiver::start_on(ReservedPort::reserve_fixed(RELEASED_RECEIVER)).await;
     for (tenant, destination, expected) in [
         (
             "Org_2.Live",
@@ -220,11 +232,11 @@ async fn sends_what_waited(servers: &str) {
         ),
         ("vault", "sealed", r#"{"last4":"4242"}"#),
     ] {
-        run(
+        run_cli(
             servers,
             &format!("destinations resume {destination} --tenant {tenant} --timeout 30s"),
         );
-        eventually(destination, SOON, || async {
+        eventually(destination, WAIT_TIMEOUT, || async {
             let requests = receiver.requests_to(&format!("/{destination}"));
             let bodies: String = requests
                 .iter()
@@ -237,47 +249,50 @@ async fn sends_what_waited(servers: &str) {
 }
 
 /// Parses the release's responses. Each tenant has a line with its name, followed by its responses.
-fn read(expected: &str) -> BTreeMap<String, Vec<Value>> {
+fn parse_saved_responses(expected: &str) -> BTreeMap<String, Vec<Value>> {
     let mut parts = expected.split("\ntenant ");
     let first = parts.next().and_then(|first| first.strip_prefix("tenant "));
     first
         .into_iter()
         .chain(parts)
         .map(|part| {
-            let (tenant, answers) = part.split_once('\n').unwrap();
-            (tenant.to_owned(), values(answers))
+            let (tenant, responses) = part.split_once('\n').unwrap();
+            (tenant.to_owned(), parse_json_values(responses))
         })
         .collect()
 }
 
-fn values(text: &str) -> Vec<Value> {
+fn parse_json_values(text: &str) -> Vec<Value> {
     let values = serde_json::Deserializer::from_str(text).into_iter();
     values.map(Result::unwrap).collect()
 }
 
-fn is_text(value: &Value) -> bool {
+fn is_non_empty_string(value: &Value) -> bool {
     value.as_str().is_some_and(|text| !text.is_empty())
 }
 
 /// Checks that the current response contains everything in the release's response. It may contain more.
-fn holds(then: &Value, now: &Value) -> Result<(), String> {
+fn check_json_superset(then: &Value, now: &Value) -> Result<(), String> {
     match (then, now) {
         (Value::Object(then), Value::Object(now)) => {
             for (name, value) in then {
-                if OF_THE_MOMENT.contains(&name.as_str()) {
+                if VOLATILE_FIELDS.contains(&name.as_str()) {
                     continue;
                 }
                 let now = now.get(name).ok_or_else(|| format!(".{name} is gone"))?;
-                if PROSE.contains(&name.as_str()) && is_text(value) && is_text(now) {
+                if PROSE_FIELDS.contains(&name.as_str())
+                    && is_non_empty_string(value)
+                    && is_non_empty_string(now)
+                {
                     continue;
                 }
-                holds(value, now).map_err(|lost| format!(".{name}{lost}"))?;
+                check_json_superset(value, now).map_err(|lost| format!(".{name}{lost}"))?;
             }
             Ok(())
         }
         (Value::Array(then), Value::Array(now)) if then.len() == now.len() => {
-            for (place, (then, now)) in then.iter().zip(now).enumerate() {
-                holds(then, now).map_err(|lost| format!("[{place}]{lost}"))?;
+            for (index, (then, now)) in then.iter().zip(now).enumerate() {
+                check_json_superset(then, now).map_err(|lost| format!("[{index}]{lost}"))?;
             }
             Ok(())
         }

@@ -1,18 +1,20 @@
 //! A replayed dead letter has the same payload and id, and starts a new run with a reset retry count.
 
 use harness::api_client::{event, linearizable};
-use harness::audit::settled;
-use harness::behaviour::Behaviour;
+use harness::audit::wait_until_drained;
+use harness::response_script::ResponseScript;
 use pushrail_api::v1;
 use pushrail_api::v1::replay_result::Outcome;
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replayed_dead_letter_arrives_as_the_same_event_in_a_new_run() {
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "orders", Behaviour::always(401)).await;
-    let api = world.cluster.api(world.cluster.follower().await);
+async fn replay_resends_same_event_with_reset_retries() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "orders", ResponseScript::always(401))
+        .await;
+    let api = env.cluster.api(env.cluster.follower().await);
     let mut ids = Vec::new();
     for number in 0..5 {
         ids.push(
@@ -22,24 +24,27 @@ async fn a_replayed_dead_letter_arrives_as_the_same_event_in_a_new_run() {
                 .event,
         );
     }
-    settled(&api, &world.endpoints, SOON).await.unwrap();
-    let letters = api.dead_letters_of("acme", "orders").await.unwrap();
-    assert_eq!(letters.len(), 5);
+    wait_until_drained(&api, &env.endpoints, WAIT_TIMEOUT)
+        .await
+        .unwrap();
+    let dead_letters = api.list_dead_letters("acme", "orders").await.unwrap();
+    assert_eq!(dead_letters.len(), 5);
     assert!(
-        letters
+        dead_letters
             .iter()
-            .all(|letter| letter.status == Some(401) && letter.attempts_made == 1),
-        "{letters:?}"
+            .all(|dead_letter| dead_letter.status == Some(401) && dead_letter.attempts_made == 1),
+        "{dead_letters:?}"
     );
 
     // The event fails once more before it is accepted, which shows that the new run can retry.
-    world.receiver.script(&hook.path, Behaviour::first(2, 500));
-    let asked = v1::ReplayDeadLettersRequest {
+    env.receiver
+        .set_script(&hook.path, ResponseScript::fail_first(2, 500));
+    let replay_request = v1::ReplayDeadLettersRequest {
         tenant: String::from("acme"),
-        deliveries: letters
+        deliveries: dead_letters
             .iter()
             .take(3)
-            .map(|letter| letter.delivery.clone())
+            .map(|dead_letter| dead_letter.delivery.clone())
             .collect(),
         request_id: String::from("replay-1"),
         retransform: false,
@@ -47,29 +52,33 @@ async fn a_replayed_dead_letter_arrives_as_the_same_event_in_a_new_run() {
     };
     let first = api
         .dead_letters()
-        .replay(asked.clone())
+        .replay(replay_request.clone())
         .await
         .unwrap()
         .into_inner();
-    settled(&api, &world.endpoints, SOON).await.unwrap();
-    let requests = world.receiver.count(&hook.path);
-    let again = world
+    wait_until_drained(&api, &env.endpoints, WAIT_TIMEOUT)
+        .await
+        .unwrap();
+    let requests = env.receiver.request_count(&hook.path);
+    let again = env
         .cluster
         .api(1)
         .dead_letters()
-        .replay(asked.clone())
+        .replay(replay_request.clone())
         .await
         .unwrap()
         .into_inner();
-    let mut others = asked.clone();
+    let mut others = replay_request.clone();
     others.deliveries.reverse();
     let others = api.dead_letters().replay(others).await.unwrap_err();
     let other = v1::ReplayDeadLettersRequest {
         request_id: String::from("replay-2"),
-        ..asked
+        ..replay_request
     };
     let other = api.dead_letters().replay(other).await.unwrap().into_inner();
-    settled(&api, &world.endpoints, SOON).await.unwrap();
+    wait_until_drained(&api, &env.endpoints, WAIT_TIMEOUT)
+        .await
+        .unwrap();
 
     let outcomes = |response: &v1::ReplayDeadLettersResponse| -> Vec<Outcome> {
         response.results.iter().map(v1::ReplayResult::outcome).collect()
@@ -87,18 +96,21 @@ async fn a_replayed_dead_letter_arrives_as_the_same_event_in_a_new_run() {
     );
     assert_eq!(outcomes(&other), [Outcome::NotDead; 3]);
     assert_eq!(
-        world.receiver.count(&hook.path),
+        env.receiver.request_count(&hook.path),
         requests,
         "neither the repeat nor the second sent anything"
     );
-    let left = api.dead_letters_of("acme", "orders").await.unwrap();
-    assert_eq!(left.len(), 2);
-    let taken = world.receiver.taken(&hook.path);
-    assert_eq!(taken.len(), 3);
-    for letter in &letters[..3] {
-        assert_eq!(taken.get(&letter.event), Some(&1));
-        let story = api.explain("acme", &letter.event, linearizable()).await.unwrap();
-        let explained = &story.deliveries[0];
+    let remaining = api.list_dead_letters("acme", "orders").await.unwrap();
+    assert_eq!(remaining.len(), 2);
+    let accepted = env.receiver.accepted_counts(&hook.path);
+    assert_eq!(accepted.len(), 3);
+    for dead_letter in &dead_letters[..3] {
+        assert_eq!(accepted.get(&dead_letter.event), Some(&1));
+        let explanation = api
+            .explain("acme", &dead_letter.event, linearizable())
+            .await
+            .unwrap();
+        let explained = &explanation.deliveries[0];
         let runs: Vec<(u32, u32)> = explained
             .attempts
             .iter()
@@ -106,11 +118,11 @@ async fn a_replayed_dead_letter_arrives_as_the_same_event_in_a_new_run() {
             .collect();
         // The receiver counts each event's requests across all runs, and it has already rejected this event once.
         assert_eq!(runs, [(1, 1), (2, 1), (2, 2)], "{explained:?}");
-        let bodies: Vec<_> = world
+        let bodies: Vec<_> = env
             .receiver
             .requests_to(&hook.path)
             .into_iter()
-            .filter(|request| request.webhook_id == letter.event)
+            .filter(|request| request.webhook_id == dead_letter.event)
             .map(|request| request.body)
             .collect();
         assert!(bodies.windows(2).all(|pair| pair[0] == pair[1]), "{bodies:?}");
@@ -118,32 +130,39 @@ async fn a_replayed_dead_letter_arrives_as_the_same_event_in_a_new_run() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_tenant_cannot_replay_another_s_dead_letter() {
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "orders", Behaviour::always(401)).await;
-    world.webhook("globex", "orders", Behaviour::default()).await;
-    let api = world.api();
+async fn cannot_replay_other_tenants_dead_letter() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "orders", ResponseScript::always(401))
+        .await;
+    env.create_webhook("globex", "orders", ResponseScript::default())
+        .await;
+    let api = env.api();
     api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
-    settled(&api, &world.endpoints, SOON).await.unwrap();
-    let letter = api.dead_letters_of("acme", "orders").await.unwrap().remove(0);
+    wait_until_drained(&api, &env.endpoints, WAIT_TIMEOUT)
+        .await
+        .unwrap();
+    let dead_letter = api.list_dead_letters("acme", "orders").await.unwrap().remove(0);
 
-    let asked = v1::ReplayDeadLettersRequest {
+    let replay_request = v1::ReplayDeadLettersRequest {
         tenant: String::from("globex"),
-        deliveries: vec![letter.delivery],
+        deliveries: vec![dead_letter.delivery],
         request_id: String::new(),
         retransform: false,
         refilter: false,
     };
     let results = api
         .dead_letters()
-        .replay(asked)
+        .replay(replay_request)
         .await
         .unwrap()
         .into_inner()
         .results;
-    settled(&api, &world.endpoints, SOON).await.unwrap();
+    wait_until_drained(&api, &env.endpoints, WAIT_TIMEOUT)
+        .await
+        .unwrap();
 
     assert_eq!(results[0].outcome(), Outcome::Unknown);
-    assert_eq!(world.receiver.count(&hook.path), 1);
-    assert_eq!(api.dead_letters_of("acme", "orders").await.unwrap().len(), 1);
+    assert_eq!(env.receiver.request_count(&hook.path), 1);
+    assert_eq!(api.list_dead_letters("acme", "orders").await.unwrap().len(), 1);
 }

@@ -12,11 +12,11 @@ use pushrail_machine::digest::digest;
 use pushrail_machine::invariants;
 use pushrail_rocks::{RocksOptions, RocksStore};
 
-use crate::world::SOON;
+use crate::test_env::WAIT_TIMEOUT;
 
 /// Shuts down every node and compares their states. The cluster must be idle, and is not restarted.
-pub(crate) async fn same_state_everywhere(cluster: &mut Cluster) {
-    cluster.level().await;
+pub(crate) async fn assert_replicas_identical(cluster: &mut Cluster) {
+    cluster.wait_until_applied().await;
     // Order: freeze all nodes, and then shut them down one at a time. A node that shuts down tries to hand over its
     // shards. Without a majority it cannot commit the handover, so no node's state changes.
     for id in cluster.ids() {
@@ -30,20 +30,21 @@ pub(crate) async fn same_state_everywhere(cluster: &mut Cluster) {
             .process()
             .wait_for_exit(Duration::from_secs(60))
             .await;
-        let status = status.unwrap_or_else(|saw| panic!("{saw}\n{}", cluster.node(id).tail()));
+        let status =
+            status.unwrap_or_else(|last_seen| panic!("{last_seen}\n{}", cluster.node(id).log_tail()));
         assert!(
             status.success(),
             "node {id} ended with {status}\n{}",
-            cluster.node(id).tail()
+            cluster.node(id).log_tail()
         );
         cluster.kill(id);
     }
 
     let mut digests = Vec::new();
     for id in cluster.ids() {
-        let state = state_of(&cluster.node(id).data_dir());
+        let state = current_database_dir(&cluster.node(id).data_dir());
         // Retry, because the kernel may hold RocksDB's file lock for a moment after the process has exited.
-        let store = eventually("the state can be opened", SOON, || async {
+        let store = eventually("the state can be opened", WAIT_TIMEOUT, || async {
             RocksStore::open(&state, &RocksOptions::default()).map_err(|error| error.to_string())
         })
         .await;
@@ -60,7 +61,7 @@ pub(crate) async fn same_state_everywhere(cluster: &mut Cluster) {
 }
 
 /// Returns the directory of the node's current database. A file next to that directory stores its name.
-pub(crate) fn state_of(data: &Path) -> PathBuf {
+pub(crate) fn current_database_dir(data: &Path) -> PathBuf {
     let state = data.join("state");
     let text = fs::read_to_string(state.join("CURRENT")).unwrap();
     // The file contains the name, followed by a checksum.

@@ -6,92 +6,100 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use futures::future::join_all;
-use harness::api_client::{event, incompressible};
-use harness::audit::settled;
-use harness::behaviour::Behaviour;
-use harness::cluster::{Cluster, Shape};
+use harness::api_client::{event, incompressible_bytes};
+use harness::audit::wait_until_drained;
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::eventually::eventually;
 use harness::http;
 use harness::process::{OnHarnessExit, Process};
-use harness::receiver::Receiver;
+use harness::receiver::WebhookReceiver;
+use harness::response_script::ResponseScript;
 use pushrail_api::{Accepted, failure, v1};
 use tonic::Code;
 
-use crate::retention::seconds_later;
-use crate::snapshots::{SHORT_LOG, arriving, figure, others, outlast_the_log};
-use crate::terminal::{Terminal, has};
-use crate::world::{SOON, World, logs, metric_rises};
+use crate::retention::set_clocks_seconds_ahead;
+use crate::snapshots::{
+    SHORT_LOG, downloaded_snapshot_bytes, http_addresses_except, read_metric, write_until_log_purged,
+};
+use crate::terminal::{CliTerminal, assert_contains};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT, wait_for_log, wait_for_nonzero_metric};
 
 const PUBLISH: &str = "pushrail publish --type hook.made --data 1";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn publishes_are_refused_only_where_the_nodes_with_room_are_no_majority() {
-    let mut world = World::of(Shape::three().set("disk.reserve=1MiB")).await;
-    let hook = world.webhook("acme", "hook", Behaviour::default()).await;
-    world.api().pause("acme", "hook").await.unwrap();
-    let terminal = Terminal::of(&mut world);
+async fn rejects_publishes_only_if_majority_lacks_space() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_setting("disk.reserve=1MiB")).await;
+    let hook = env
+        .create_webhook("acme", "hook", ResponseScript::default())
+        .await;
+    env.api().pause("acme", "hook").await.unwrap();
+    let terminal = CliTerminal::new(&mut env);
 
     for id in [1, 2] {
         terminal.publish("{}");
-        world.cluster.node(id).terminate(SOON).await;
-        world.cluster.node(id).set("disk.reserve=1048576GiB".to_owned());
-        world.cluster.restart(id);
-        world.cluster.ready().await;
+        env.cluster.node(id).terminate(WAIT_TIMEOUT).await;
+        env.cluster
+            .node(id)
+            .add_setting("disk.reserve=1048576GiB".to_owned());
+        env.cluster.restart(id);
+        env.cluster.wait_until_ready().await;
         terminal
-            .says("pushrail doctor", &format!("error: node {id} has"))
+            .wait_for_output("pushrail doctor", &format!("error: node {id} has"))
             .await;
     }
 
-    for id in world.cluster.ids() {
-        metric_rises(&mut world.cluster, id, "pushrail_disk_reserve_reached").await;
-        let refused = world
+    for id in env.cluster.ids() {
+        wait_for_nonzero_metric(&mut env.cluster, id, "pushrail_disk_reserve_reached").await;
+        let rejected = env
             .cluster
             .api(id)
             .publish(event("acme", "hook.made", "{}"))
             .await
             .unwrap_err();
-        assert_eq!(refused.code(), Code::ResourceExhausted);
-        assert_eq!(failure::reason(&refused).as_deref(), Some("DISK_RESERVE"));
-        assert_eq!(failure::accepted(&refused), Some(Accepted::No));
+        assert_eq!(rejected.code(), Code::ResourceExhausted);
+        assert_eq!(failure::reason(&rejected).as_deref(), Some("DISK_RESERVE"));
+        assert_eq!(failure::accepted(&rejected), Some(Accepted::No));
     }
-    let (_, page) = http::get(world.cluster.node(3).http_address(), "/console/cluster")
+    let (_, page) = http::get(env.cluster.node(3).http_address(), "/console/cluster")
         .await
         .unwrap();
-    has(&page, "Disk free");
-    has(&page, "disk nearly full");
-    world.api().resume("acme", "hook").await.unwrap();
-    world.arrived(&hook, 2).await;
+    assert_contains(&page, "Disk free");
+    assert_contains(&page, "disk nearly full");
+    env.api().resume("acme", "hook").await.unwrap();
+    env.wait_for_events(&hook, 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_that_start_below_their_reserve_accept_no_event() {
-    let mut world = World::of(Shape::three().set("disk.reserve=1MiB")).await;
-    world.api().create_tenant("acme").await.unwrap();
-    for id in world.cluster.ids() {
-        world.cluster.node(id).terminate(SOON).await;
-        world.cluster.node(id).set("disk.reserve=1048576GiB".to_owned());
+async fn nodes_starting_below_reserve_reject_events() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_setting("disk.reserve=1MiB")).await;
+    env.api().create_tenant("acme").await.unwrap();
+    for id in env.cluster.ids() {
+        env.cluster.node(id).terminate(WAIT_TIMEOUT).await;
+        env.cluster
+            .node(id)
+            .add_setting("disk.reserve=1048576GiB".to_owned());
     }
 
-    for id in world.cluster.ids() {
-        world.cluster.restart(id);
+    for id in env.cluster.ids() {
+        env.cluster.restart(id);
     }
 
-    let apis = world.cluster.apis();
+    let apis = env.cluster.apis();
     let publish_until_ready = apis.iter().map(|api| {
-        eventually("all members have a lease", SOON, || async {
+        eventually("all members have a lease", WAIT_TIMEOUT, || async {
             let status = api.status().await;
-            let refused = api.publish(event("acme", "hook.made", "{}")).await.unwrap_err();
+            let rejected = api.publish(event("acme", "hook.made", "{}")).await.unwrap_err();
             let members = status.map_err(|status| status.to_string())?.members;
             let ready = members.iter().all(|member| member.lease_remaining.is_some());
-            (ready && refused.code() == Code::ResourceExhausted)
+            (ready && rejected.code() == Code::ResourceExhausted)
                 .then_some(())
-                .ok_or(refused.to_string())
+                .ok_or(rejected.to_string())
         })
     });
     let first_publish = apis.iter().map(|api| {
-        eventually("the node responds", SOON, || async {
-            let refused = api.publish(event("acme", "hook.made", "{}")).await.unwrap_err();
-            failure::reason(&refused).ok_or(refused.to_string())
+        eventually("the node responds", WAIT_TIMEOUT, || async {
+            let rejected = api.publish(event("acme", "hook.made", "{}")).await.unwrap_err();
+            failure::reason(&rejected).ok_or(rejected.to_string())
         })
     });
     let (_, reasons) = tokio::join!(join_all(publish_until_ready), join_all(first_publish));
@@ -103,166 +111,177 @@ mod small_disk {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_full_disk_stops_only_its_node_and_everything_comes_back_with_the_space() {
-        let mut cluster = Cluster::unformed(Shape::three().set("disk.reserve=32MiB")).await;
+    async fn full_disk_stops_one_node_until_space_is_freed() {
+        let mut cluster =
+            Cluster::new_unstarted(ClusterOptions::three_nodes().with_setting("disk.reserve=32MiB")).await;
         let (second, third) = (
-            SmallDisk::under(&mut cluster, 2).await,
-            SmallDisk::under(&mut cluster, 3).await,
+            SmallDisk::mount_for_node(&mut cluster, 2).await,
+            SmallDisk::mount_for_node(&mut cluster, 3).await,
         );
         cluster.ids().into_iter().for_each(|id| cluster.restart(id));
-        cluster.form().await;
-        cluster.ready().await;
-        let mut world = World {
+        cluster.initialize().await;
+        cluster.wait_until_ready().await;
+        let mut env = TestEnv {
             cluster,
-            receiver: Receiver::start().await.into(),
+            receiver: WebhookReceiver::start().await.into(),
             endpoints: Vec::new(),
         };
-        world.webhook("acme", "hook", Behaviour::default()).await;
-        let terminal = Terminal::of(&mut world);
+        env.create_webhook("acme", "hook", ResponseScript::default())
+            .await;
+        let terminal = CliTerminal::new(&mut env);
 
         third.fill(64);
         // This publish makes node 3 write to its full disk. The call may fail if node 3 is the leader.
-        world
-            .api()
-            .publish(event("acme", "hook.made", incompressible(1, 100_000)))
+        env.api()
+            .publish(event("acme", "hook.made", incompressible_bytes(1, 100_000)))
             .await
             .ok();
         assert_eq!(
-            world
-                .cluster
+            env.cluster
                 .node(3)
                 .process()
-                .wait_for_exit(SOON)
+                .wait_for_exit(WAIT_TIMEOUT)
                 .await
                 .unwrap()
                 .code(),
             Some(74)
         );
-        world.cluster.kill(3);
-        has(
-            &terminal.exits(1, "pushrail doctor --data-dir node-3"),
+        env.cluster.kill(3);
+        assert_contains(
+            &terminal.run_expecting_code(1, "pushrail doctor --data-dir node-3"),
             "the disk has only",
         );
-        terminal.says(PUBLISH, "evt_").await;
+        terminal.wait_for_output(PUBLISH, "evt_").await;
         // Restart the node while its disk is still full, as a supervisor would.
-        world.cluster.restart(3);
+        env.cluster.restart(3);
         assert_eq!(
-            world
-                .cluster
+            env.cluster
                 .node(3)
                 .process()
-                .wait_for_exit(SOON)
+                .wait_for_exit(WAIT_TIMEOUT)
                 .await
                 .unwrap()
                 .code(),
             Some(74)
         );
-        world.cluster.kill(3);
+        env.cluster.kill(3);
         second.fill(33);
-        terminal.says(PUBLISH, "disk.reserve").await;
+        terminal.wait_for_output(PUBLISH, "disk.reserve").await;
 
         second.fill(0);
-        terminal.says(PUBLISH, "evt_").await;
+        terminal.wait_for_output(PUBLISH, "evt_").await;
         third.fill(0);
-        world.cluster.restart(3);
-        world.cluster.ready().await;
-        assert_eq!(terminal.json("pushrail cluster verify")["outcome"], "agreed");
+        env.cluster.restart(3);
+        env.cluster.wait_until_ready().await;
+        assert_eq!(terminal.run_json("pushrail cluster verify")["outcome"], "agreed");
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn deleted_events_free_their_space_while_the_disk_is_at_its_reserve() {
+    async fn deletion_frees_space_at_disk_reserve() {
         const EVENTS: usize = 16;
-        let shape = Shape::three().nodes(1).settable_walls();
-        let (mut world, disk) = on_a_small_disk(shape.set("disk.reserve=1MiB"), 1).await;
-        let kept = world.webhook("acme", "hook", Behaviour::default()).await;
-        world.webhook("expired", "hook", Behaviour::default()).await;
-        world.webhook("discarded", "hook", Behaviour::always(401)).await;
-        world.webhook("removed", "hook", Behaviour::default()).await;
-        let (api, terminal) = (world.api(), Terminal::of(&mut world));
+        let options = ClusterOptions::three_nodes().with_nodes(1).with_fake_clocks();
+        let (mut env, disk) = start_with_small_disk(options.with_setting("disk.reserve=1MiB"), 1).await;
+        let kept = env
+            .create_webhook("acme", "hook", ResponseScript::default())
+            .await;
+        env.create_webhook("expired", "hook", ResponseScript::default())
+            .await;
+        env.create_webhook("discarded", "hook", ResponseScript::always(401))
+            .await;
+        env.create_webhook("removed", "hook", ResponseScript::default())
+            .await;
+        let (api, terminal) = (env.api(), CliTerminal::new(&mut env));
         for tenant in ["acme", "removed"] {
             api.pause(tenant, "hook").await.unwrap();
         }
         // Publish 4 MiB for each tenant, interleaved, so that the tenants' payloads share the same files.
         let tenants = ["acme", "expired", "discarded", "removed"];
         for (seed, tenant) in (0..).zip(tenants.repeat(EVENTS)) {
-            let large = event(tenant, "hook.made", incompressible(seed, 256 * 1024));
+            let large = event(tenant, "hook.made", incompressible_bytes(seed, 256 * 1024));
             api.publish(large).await.unwrap();
         }
-        settled(&api, &world.endpoints[1..3], SOON).await.unwrap();
+        wait_until_drained(&api, &env.endpoints[1..3], WAIT_TIMEOUT)
+            .await
+            .unwrap();
         for tenant in ["discarded", "removed"] {
-            terminal.runs(&format!("pushrail tenants update {tenant} --keep-events 1d"));
+            terminal.run_ok(&format!("pushrail tenants update {tenant} --keep-events 1d"));
         }
-        world.cluster.node(1).terminate(SOON).await;
-        disk.leave(16);
-        world.cluster.node(1).set("disk.reserve=20MiB".to_owned());
-        seconds_later(&mut world, 3 * 86_400).await;
-        has(&terminal.fails(PUBLISH), "disk.reserve");
+        env.cluster.node(1).terminate(WAIT_TIMEOUT).await;
+        disk.fill_until_free(16);
+        env.cluster.node(1).add_setting("disk.reserve=20MiB".to_owned());
+        set_clocks_seconds_ahead(&mut env, 3 * 86_400).await;
+        assert_contains(&terminal.run_failing(PUBLISH), "disk.reserve");
 
-        terminal.runs("pushrail tenants update expired --keep-events 1d");
-        terminal.runs("pushrail destinations delete hook --tenant removed --yes");
-        terminal.runs("pushrail tenants delete removed --yes");
+        terminal.run_ok("pushrail tenants update expired --keep-events 1d");
+        terminal.run_ok("pushrail destinations delete hook --tenant removed --yes");
+        terminal.run_ok("pushrail tenants delete removed --yes");
         let discard = v1::StartDeadLetterJobRequest {
             tenant: "discarded".to_owned(),
             kind: v1::DeadLetterJobKind::Discard.into(),
             destination: "hook".to_owned(),
             ..v1::StartDeadLetterJobRequest::default()
         };
-        world.api().dead_letters().start_job(discard).await.unwrap();
+        env.api().dead_letters().start_job(discard).await.unwrap();
 
-        let address = world.cluster.node(1).http_address();
-        eventually("only the kept payloads are on disk", SOON, || async {
-            let bytes = figure(address, "pushrail_rocksdb_blob_bytes").await?;
+        let address = env.cluster.node(1).http_address();
+        eventually("only the kept payloads are on disk", WAIT_TIMEOUT, || async {
+            let bytes = read_metric(address, "pushrail_rocksdb_blob_bytes").await?;
             (bytes >> 20 == 4).then_some(()).ok_or(format!("{bytes} bytes"))
         })
         .await;
-        terminal.says(PUBLISH, "evt_").await;
-        world.api().resume("acme", "hook").await.unwrap();
-        world.arrived(&kept, EVENTS + 1).await;
+        terminal.wait_for_output(PUBLISH, "evt_").await;
+        env.api().resume("acme", "hook").await.unwrap();
+        env.wait_for_events(&kept, EVENTS + 1).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_snapshot_that_does_not_fit_is_rejected_and_offered_again_later() {
-        let shape = Shape::three().set("disk.reserve=1MiB").set(SHORT_LOG);
-        let (mut world, disk) = on_a_small_disk(shape, 3).await;
-        world.cluster.node(3).terminate(SOON).await;
-        let leader = world.cluster.leader().await;
-        let api = world.cluster.api(leader);
+    async fn snapshot_too_large_for_disk_is_retried_later() {
+        let options = ClusterOptions::three_nodes()
+            .with_setting("disk.reserve=1MiB")
+            .with_setting(SHORT_LOG);
+        let (mut env, disk) = start_with_small_disk(options, 3).await;
+        env.cluster.node(3).terminate(WAIT_TIMEOUT).await;
+        let leader = env.cluster.leader().await;
+        let api = env.cluster.api(leader);
         api.create_tenant("acme").await.unwrap();
         for seed in 0..40 {
-            let large = event("acme", "hook.made", incompressible(seed, 256 * 1024));
+            let large = event("acme", "hook.made", incompressible_bytes(seed, 256 * 1024));
             api.publish(large).await.unwrap();
         }
-        outlast_the_log(&api, &others(&mut world, &[3])).await;
-        disk.leave(8);
+        write_until_log_purged(&api, &http_addresses_except(&mut env, &[3])).await;
+        disk.fill_until_free(8);
 
-        world.cluster.restart(3);
+        env.cluster.restart(3);
 
         let cause = "the snapshot does not fit on the disk";
-        logs(&mut world.cluster, 3, cause).await;
-        let log = logs(&mut world.cluster, leader, r#""retry_in_seconds":2"#).await;
-        has(&log, cause);
-        let address = world.cluster.node(leader).http_address();
-        assert_eq!(figure(address, "pushrail_snapshot_sent_bytes_total").await, Ok(0));
-        assert_eq!(arriving(&world.cluster.node(3).data_dir()), 0);
+        wait_for_log(&mut env.cluster, 3, cause).await;
+        let log = wait_for_log(&mut env.cluster, leader, r#""retry_in_seconds":2"#).await;
+        assert_contains(&log, cause);
+        let address = env.cluster.node(leader).http_address();
+        assert_eq!(
+            read_metric(address, "pushrail_snapshot_sent_bytes_total").await,
+            Ok(0)
+        );
+        assert_eq!(downloaded_snapshot_bytes(&env.cluster.node(3).data_dir()), 0);
         disk.fill(0);
-        world.cluster.ready().await;
-        metric_rises(&mut world.cluster, 3, "pushrail_snapshots_installed_total").await;
+        env.cluster.wait_until_ready().await;
+        wait_for_nonzero_metric(&mut env.cluster, 3, "pushrail_snapshots_installed_total").await;
     }
 }
 
 /// Starts a cluster in which one node has a small disk.
-async fn on_a_small_disk(shape: Shape, id: u64) -> (World, SmallDisk) {
-    let mut cluster = Cluster::unformed(shape).await;
-    let disk = SmallDisk::under(&mut cluster, id).await;
+async fn start_with_small_disk(options: ClusterOptions, id: u64) -> (TestEnv, SmallDisk) {
+    let mut cluster = Cluster::new_unstarted(options).await;
+    let disk = SmallDisk::mount_for_node(&mut cluster, id).await;
     cluster.ids().into_iter().for_each(|id| cluster.restart(id));
-    cluster.form().await;
-    cluster.ready().await;
-    let world = World {
+    cluster.initialize().await;
+    cluster.wait_until_ready().await;
+    let env = TestEnv {
         cluster,
-        receiver: Receiver::start().await.into(),
+        receiver: WebhookReceiver::start().await.into(),
         endpoints: Vec::new(),
     };
-    (world, disk)
+    (env, disk)
 }
 
 /// A file system of 64 MiB, mounted in the namespace of a helper process. It disappears when that process exits.
@@ -273,22 +292,22 @@ struct SmallDisk {
 
 impl SmallDisk {
     /// Puts a node's data directory on a new small disk.
-    async fn under(cluster: &mut Cluster, id: u64) -> Self {
+    async fn mount_for_node(cluster: &mut Cluster, id: u64) -> Self {
         let probe = Command::new("unshare").args(["-rm", "true"]).output().unwrap();
         assert!(probe.status.success(), "this test needs `unshare -rm`: {probe:?}");
-        let point = cluster.directory().join(format!("disk-{id}"));
-        fs::create_dir(&point).unwrap();
+        let mount_point = cluster.directory().join(format!("disk-{id}"));
+        fs::create_dir(&mount_point).unwrap();
         let script = r#"mount -t tmpfs -o size=64m none "$0" && mkdir "$0/data" && exec tail -f /dev/null"#;
-        let args = ["-rm", "sh", "-c", script, point.to_str().unwrap()].map(String::from);
+        let args = ["-rm", "sh", "-c", script, mount_point.to_str().unwrap()].map(String::from);
         let holder = Process::spawn(
             "unshare".as_ref(),
             &args,
             OnHarnessExit::Kill,
-            &point.with_extension("log"),
+            &mount_point.with_extension("log"),
         )
         .unwrap();
-        let root = PathBuf::from(format!("/proc/{}/root{}", holder.pid(), point.display()));
-        eventually("the disk is mounted", SOON, || async {
+        let root = PathBuf::from(format!("/proc/{}/root{}", holder.pid(), mount_point.display()));
+        eventually("the disk is mounted", WAIT_TIMEOUT, || async {
             fs::metadata(root.join("data")).map_err(|error| error.to_string())
         })
         .await;
@@ -300,7 +319,7 @@ impl SmallDisk {
     }
 
     /// Fills the disk until only this much space is free.
-    fn leave(&self, mebibytes: u64) {
+    fn fill_until_free(&self, mebibytes: u64) {
         self.fill(64);
         let filler = fs::File::options().write(true).open(self.root.join("filler"));
         let filler = filler.unwrap();

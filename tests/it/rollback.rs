@@ -3,70 +3,74 @@
 use std::fs;
 use std::process::Command;
 
-use harness::cluster::{Cluster, Shape};
+use harness::cluster::{Cluster, ClusterOptions};
 
-use crate::members::ended;
-use crate::terminal::has;
-use crate::world::SOON;
+use crate::members::wait_for_exit;
+use crate::terminal::assert_contains;
+use crate::test_env::WAIT_TIMEOUT;
 
 /// The exit code of a node that cannot use its data directory.
-const UNUSABLE: Option<i32> = Some(65);
+const UNUSABLE_EXIT_CODE: Option<i32> = Some(65);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_from_an_earlier_start_is_rejected_until_the_operator_replaces_it() {
-    let mut cluster = with_a_lasting_leader().await;
+async fn rejects_directory_copy_from_earlier_boot() {
+    let mut cluster = start_with_stable_leader().await;
     let node = cluster.follower().await;
-    cluster.node(node).terminate(SOON).await;
-    take_copy(&mut cluster, node);
+    cluster.node(node).terminate(WAIT_TIMEOUT).await;
+    copy_data_dir(&mut cluster, node);
     cluster.restart(node);
-    cluster.ready().await;
+    cluster.wait_until_ready().await;
 
-    is_rejected_until_replaced(&mut cluster, node).await;
+    assert_rejected_until_replaced(&mut cluster, node).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_of_a_running_node_is_rejected_until_the_operator_replaces_it() {
-    let mut cluster = with_a_lasting_leader().await;
+async fn rejects_outdated_copy_of_running_node() {
+    let mut cluster = start_with_stable_leader().await;
     let node = cluster.follower().await;
     cluster.freeze(node);
-    take_copy(&mut cluster, node);
+    copy_data_dir(&mut cluster, node);
     cluster.thaw(node);
-    cluster.ready().await;
+    cluster.wait_until_ready().await;
 
-    is_rejected_until_replaced(&mut cluster, node).await;
+    assert_rejected_until_replaced(&mut cluster, node).await;
 }
 
 /// Starts a cluster with long election timeouts. Only the current leader knows what a follower has acknowledged, so an
 /// election on a busy machine would hide that the follower's data is outdated.
-async fn with_a_lasting_leader() -> Cluster {
-    let shape = Shape::three().set("raft.election_min=5s");
-    Cluster::start(shape.set("raft.election_max=6s")).await
+async fn start_with_stable_leader() -> Cluster {
+    let options = ClusterOptions::three_nodes().with_setting("raft.election_min=5s");
+    Cluster::start(options.with_setting("raft.election_max=6s")).await
 }
 
-fn take_copy(cluster: &mut Cluster, node: u64) {
+fn copy_data_dir(cluster: &mut Cluster, node: u64) {
     let (from, to) = (cluster.node(node).data_dir(), cluster.directory().join("copy"));
     let copied = Command::new("cp").arg("-a").args([from, to]).status();
     assert!(copied.unwrap().success());
 }
 
-async fn is_rejected_until_replaced(cluster: &mut Cluster, node: u64) {
+async fn assert_rejected_until_replaced(cluster: &mut Cluster, node: u64) {
     cluster.api(node).create_tenant("acme").await.unwrap();
-    cluster.level().await;
+    cluster.wait_until_applied().await;
     cluster.kill(node);
     let data = cluster.node(node).data_dir();
     fs::remove_dir_all(&data).unwrap();
     fs::rename(cluster.directory().join("copy"), &data).unwrap();
 
     for start in 1..=3 {
-        fs::write(cluster.node(node).log(), "").unwrap();
+        fs::write(cluster.node(node).log_path(), "").unwrap();
         cluster.restart(node);
-        assert_eq!(ended(cluster, node).await, UNUSABLE, "start {start}");
-        let log = cluster.node(node).tail();
-        has(&log, "outdated copy");
-        has(&log, "start the node with an empty one");
+        assert_eq!(
+            wait_for_exit(cluster, node).await,
+            UNUSABLE_EXIT_CODE,
+            "start {start}"
+        );
+        let log = cluster.node(node).log_tail();
+        assert_contains(&log, "outdated copy");
+        assert_contains(&log, "start the node with an empty one");
     }
 
     fs::remove_dir_all(&data).unwrap();
     cluster.restart(node);
-    cluster.ready().await;
+    cluster.wait_until_ready().await;
 }

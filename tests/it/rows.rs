@@ -4,10 +4,15 @@ use harness::api_client::{ApiClient, event, linearizable};
 use harness::eventually::eventually;
 use pushrail_api::v1;
 
-use crate::world::SOON;
+use crate::test_env::WAIT_TIMEOUT;
 
 /// Creates the destination `rows` for all events of `acme`, with a retry each second.
-pub(crate) async fn destination(api: &ApiClient, kind: &str, settings: String, credential: &str) {
+pub(crate) async fn create_table_destination(
+    api: &ApiClient,
+    kind: &str,
+    settings: String,
+    credential: &str,
+) {
     let seconds = |seconds| prost_types::Duration { seconds, nanos: 0 };
     let request = v1::CreateDestinationRequest {
         tenant: "acme".to_owned(),
@@ -30,7 +35,10 @@ pub(crate) async fn destination(api: &ApiClient, kind: &str, settings: String, c
 }
 
 /// Publishes all payloads at once; returns the events' ids.
-pub(crate) async fn publish(api: &ApiClient, payloads: impl IntoIterator<Item = String>) -> Vec<String> {
+pub(crate) async fn publish_payloads(
+    api: &ApiClient,
+    payloads: impl IntoIterator<Item = String>,
+) -> Vec<String> {
     let events = payloads
         .into_iter()
         .map(|payload| event("acme", "order.paid", payload));
@@ -40,8 +48,8 @@ pub(crate) async fn publish(api: &ApiClient, payloads: impl IntoIterator<Item = 
 /// Publishes these events in one call, and returns their ids.
 pub(crate) async fn publish_events(api: &ApiClient, events: Vec<v1::NewEvent>) -> Vec<String> {
     let request = v1::PublishBatchRequest { events };
-    let answer = api.publisher().publish_batch(request).await.unwrap();
-    let accepted = answer.into_inner().results.into_iter();
+    let response = api.publisher().publish_batch(request).await.unwrap();
+    let accepted = response.into_inner().results.into_iter();
     let accepted = accepted.map(|result| match result.result {
         Some(v1::publish_result::Result::Accepted(receipt)) => receipt.event,
         other => panic!("{other:?}"),
@@ -50,7 +58,7 @@ pub(crate) async fn publish_events(api: &ApiClient, events: Vec<v1::NewEvent>) -
 }
 
 /// Returns all attempts so far.
-pub(crate) async fn attempts(api: &ApiClient) -> Vec<v1::Attempt> {
+pub(crate) async fn list_attempts(api: &ApiClient) -> Vec<v1::Attempt> {
     let request = v1::ListAttemptsRequest {
         tenant: "acme".to_owned(),
         page_size: 1000,
@@ -61,11 +69,11 @@ pub(crate) async fn attempts(api: &ApiClient) -> Vec<v1::Attempt> {
 }
 
 /// Waits until this many attempts have failed.
-pub(crate) async fn failed(api: &ApiClient, most: usize) {
-    eventually("attempts fail", SOON, || async {
-        let failed = attempts(api).await;
+pub(crate) async fn wait_for_failed_attempts(api: &ApiClient, count: usize) {
+    eventually("attempts fail", WAIT_TIMEOUT, || async {
+        let failed = list_attempts(api).await;
         let failed = failed.iter().filter(|attempt| attempt.failure.is_some()).count();
-        (failed >= most)
+        (failed >= count)
             .then_some(())
             .ok_or_else(|| format!("{failed} failed"))
     })
@@ -73,8 +81,8 @@ pub(crate) async fn failed(api: &ApiClient, most: usize) {
 }
 
 /// Waits until nothing is scheduled, and returns the numbers of delivered events and dead letters.
-pub(crate) async fn settled(api: &ApiClient) -> (u64, u64) {
-    eventually("everything ends", SOON, || async {
+pub(crate) async fn wait_for_final_counts(api: &ApiClient) -> (u64, u64) {
+    eventually("everything ends", WAIT_TIMEOUT, || async {
         let destination = api.destination("acme", "rows").await;
         let destination = destination.map_err(|status| status.to_string())?;
         let counts = destination.counts.unwrap_or_default();

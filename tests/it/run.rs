@@ -8,7 +8,7 @@ use std::process::{Command, Output};
 
 /// Runs a copy of `tests/run` with stubs in place of all tools. The parameters `cargo` and `rustup` contain the shell
 /// code for those two stubs.
-fn judged(args: &[&str], cargo: &str, rustup: &str) -> Output {
+fn run_with_stub_tools(args: &[&str], cargo: &str, rustup: &str) -> Output {
     run_with_environment(args, cargo, rustup, &[])
 }
 
@@ -29,9 +29,9 @@ fn run_with_environment(args: &[&str], cargo: &str, rustup: &str, variables: &[(
     }
     let tools = checkout.path().join("tools");
     fs::create_dir(&tools).unwrap();
-    let program = |path: std::path::PathBuf, does: &str| {
+    let program = |path: std::path::PathBuf, body: &str| {
         fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(&path, format!("#!/bin/sh\n{does}\n")).unwrap();
+        fs::write(&path, format!("#!/bin/sh\n{body}\n")).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
     };
     for script in [
@@ -45,7 +45,7 @@ fn run_with_environment(args: &[&str], cargo: &str, rustup: &str, variables: &[(
     ] {
         program(checkout.path().join("tests").join(script), "");
     }
-    for (tool, does) in [
+    for (tool, body) in [
         ("cargo", cargo),
         ("rustup", rustup),
         ("apt-get", ""),
@@ -57,7 +57,7 @@ fn run_with_environment(args: &[&str], cargo: &str, rustup: &str, variables: &[(
         ("setpriv", ""),
         ("unshare", "exit ${UNSHARE_STATUS:-0}"),
     ] {
-        program(tools.join(tool), does);
+        program(tools.join(tool), body);
     }
     let path = std::env::var("PATH").unwrap();
     Command::new("bash")
@@ -72,31 +72,31 @@ fn run_with_environment(args: &[&str], cargo: &str, rustup: &str, variables: &[(
 }
 
 #[test]
-fn a_tool_that_cannot_be_installed_fails_the_step_that_installs_it() {
+fn failed_tool_install_fails_its_step() {
     // Make clippy the missing tool. The check after it succeeds, and that success must not hide the failure.
     let without_clippy = "case \"$1\" in clippy) exit 1 ;; esac";
 
-    let judged = judged(&[], without_clippy, "exit 1");
+    let output = run_with_stub_tools(&[], without_clippy, "exit 1");
 
-    let said = String::from_utf8_lossy(&judged.stdout);
-    assert!(!judged.status.success(), "{said}");
-    assert!(said.contains("✗ tools") && !said.contains('✓'), "{said}");
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(!output.status.success(), "{stdout}");
+    assert!(stdout.contains("✗ tools") && !stdout.contains('✓'), "{stdout}");
 }
 
 #[test]
-fn where_all_goes_well_every_step_is_said_to_have_gone_well() {
-    let judged = judged(&["--all"], "", "");
+fn successful_run_reports_every_step_passed() {
+    let output = run_with_stub_tools(&["--all"], "", "");
 
-    let said = String::from_utf8_lossy(&judged.stdout);
-    assert!(judged.status.success(), "{said}");
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{stdout}");
     assert!(
-        said.contains("✓ destinations") && said.contains("✓ all") && !said.contains('✗'),
-        "{said}"
+        stdout.contains("✓ destinations") && stdout.contains("✓ all") && !stdout.contains('✗'),
+        "{stdout}"
     );
 }
 
 #[test]
-fn a_failing_cargo_command_fails_its_step() {
+fn failing_cargo_command_fails_its_step() {
     for (command, step) in [
         ("build", "build"),
         ("clippy", "lint"),
@@ -105,12 +105,12 @@ fn a_failing_cargo_command_fails_its_step() {
     ] {
         let cargo = format!("[ \"$1\" != {command} ] || [ \"$2\" = --version ]");
 
-        let judged = judged(&["--all"], &cargo, "");
+        let output = run_with_stub_tools(&["--all"], &cargo, "");
 
-        let said = String::from_utf8_lossy(&judged.stdout);
+        let stdout = String::from_utf8_lossy(&output.stdout);
         assert!(
-            !judged.status.success() && said.contains(&format!("✗ {step}")),
-            "{said}"
+            !output.status.success() && stdout.contains(&format!("✗ {step}")),
+            "{stdout}"
         );
     }
 }
@@ -151,7 +151,7 @@ fn skips_small_disk_tests_without_namespaces() {
 }
 
 #[test]
-fn a_name_selects_the_programs_that_contain_it() {
+fn test_name_selects_matching_binaries() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let script = r#". tests/select.sh; select_tests "$@"; echo "${packages[*]:2}: ${targets[*]}""#;
     for (names, expected) in [
@@ -184,7 +184,7 @@ fn a_name_selects_the_programs_that_contain_it() {
 }
 
 #[test]
-fn a_single_test_uses_the_dependencies_of_the_whole_workspace() {
+fn single_test_builds_with_workspace_features() {
     let features = |selection: &[&str]| -> BTreeSet<String> {
         let mut cargo = Command::new(env!("CARGO"));
         cargo.args([
@@ -194,7 +194,7 @@ fn a_single_test_uses_the_dependencies_of_the_whole_workspace() {
             "--prefix=none",
             "--format={p} {f}",
         ]);
-        let tree = crate::over_http::run(cargo.args(selection));
+        let tree = crate::over_http::run_checked(cargo.args(selection));
         let lines = tree.lines().filter(|line| !line.is_empty());
         lines
             .map(|line| line.trim_end_matches(" (*)").to_owned())

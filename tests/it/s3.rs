@@ -14,12 +14,12 @@ use harness::ports::ReservedPort;
 use harness::process::{OnHarnessExit, Process};
 use pushrail_api::v1;
 
-use crate::world::SOON;
+use crate::test_env::WAIT_TIMEOUT;
 
 /// A Python script whose first argument is the S3 server's URL. With no other arguments, the script creates a bucket
 /// and a user, turns on authentication, and prints the user's access key. If that key is passed too, the script prints
 /// the name and the lines of each object.
-const CLIENT: &str = r#"
+const CLIENT_SCRIPT: &str = r#"
 import boto3, gzip, json, sys, urllib.request
 url, key = sys.argv[1], sys.argv[2:] or ['id', 'secret']
 client = lambda name: boto3.client(name, endpoint_url=url, region_name='us-east-1', aws_access_key_id=key[0], aws_secret_access_key=key[1])
@@ -40,7 +40,7 @@ else:
 "#;
 
 /// Installs the server and the client once, and returns the folder of their programs.
-fn set_up() -> PathBuf {
+fn install_s3_tools() -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("moto");
     let packages = Path::new(env!("CARGO_MANIFEST_DIR")).join("it/moto-packages.txt");
     let script = "test -x \"$0/bin/moto_server\" || { python3 -m venv \"$0\" && \"$0/bin/pip\" install --quiet \
@@ -55,19 +55,19 @@ fn set_up() -> PathBuf {
     folder.join("bin")
 }
 
-fn client(programs: &Path, args: &[&str]) -> Result<String, String> {
+fn run_s3_client(programs: &Path, args: &[&str]) -> Result<String, String> {
     let mut python = Command::new(programs.join("python"));
-    let done = python.args(["-c", CLIENT]).args(args).output().unwrap();
-    let said = String::from_utf8_lossy(&done.stdout).into_owned();
+    let done = python.args(["-c", CLIENT_SCRIPT]).args(args).output().unwrap();
+    let stdout = String::from_utf8_lossy(&done.stdout).into_owned();
     done.status
         .success()
-        .then_some(said)
+        .then_some(stdout)
         .ok_or_else(|| String::from_utf8_lossy(&done.stderr).into_owned())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn events_arrive_in_few_objects_each_once() {
-    let programs = set_up();
+async fn batches_events_into_objects_exactly_once() {
+    let programs = install_s3_tools();
     let port = ReservedPort::reserve();
     let url = format!("http://{}", port.address());
     let args = [
@@ -76,14 +76,14 @@ async fn events_arrive_in_few_objects_each_once() {
         "-p".to_owned(),
         port.address().port().to_string(),
     ];
-    let cluster = Cluster::three().await;
+    let cluster = Cluster::start_three_nodes().await;
     let log = cluster.directory().join("moto.log");
     let _server = Process::spawn(&programs.join("moto_server"), &args, OnHarnessExit::Kill, &log).unwrap();
-    eventually("the server listens", SOON, || async {
+    eventually("the server listens", WAIT_TIMEOUT, || async {
         get(port.address(), "/moto-api/").await.map(drop)
     })
     .await;
-    let key = client(&programs, &[&url]).unwrap();
+    let key = run_s3_client(&programs, &[&url]).unwrap();
     let (id, secret) = key.trim().split_once(' ').unwrap();
     let api = cluster.api(1);
     api.create_tenant("acme").await.unwrap();
@@ -121,7 +121,7 @@ async fn events_arrive_in_few_objects_each_once() {
     })
     .await;
 
-    let found = client(&programs, &[&url, id, secret]).unwrap();
+    let found = run_s3_client(&programs, &[&url, id, secret]).unwrap();
     let (objects, lines): (Vec<&str>, Vec<&str>) =
         found.lines().partition(|line| line.starts_with("object "));
     assert!(objects.len() <= 4, "{objects:?}");

@@ -1,58 +1,60 @@
 //! Tests filters and transforms on real nodes. Their results are recorded, and a failed script causes a dead letter.
 
 use harness::api_client::event;
-use harness::behaviour::Behaviour;
-use harness::receiver::Signature;
+use harness::receiver::SignatureCheck;
+use harness::response_script::ResponseScript;
 use pushrail_api::v1;
 
-use crate::terminal::{Terminal, has};
-use crate::world::World;
+use crate::terminal::{CliTerminal, assert_contains};
+use crate::test_env::TestEnv;
 
-async fn with_hook(behaviour: Behaviour) -> (World, Terminal) {
-    let mut world = World::three().await;
-    world.webhook("acme", "hook", behaviour).await;
-    let terminal = Terminal::of(&mut world);
-    (world, terminal)
+async fn start_with_webhook(script: ResponseScript) -> (TestEnv, CliTerminal) {
+    let mut env = TestEnv::start_three_nodes().await;
+    env.create_webhook("acme", "hook", script).await;
+    let terminal = CliTerminal::new(&mut env);
+    (env, terminal)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_filter_selects_events_and_what_it_cannot_judge_is_a_dead_letter() {
-    let (world, terminal) = with_hook(Behaviour::default()).await;
+async fn filter_selects_events_and_dead_letters_errors() {
+    let (env, terminal) = start_with_webhook(ResponseScript::default()).await;
     let update = "pushrail routes update $(pushrail routes list -o name --consistency linearizable) --filter";
-    has(
-        &terminal.fails(&format!("{update} 'data.total >> > 1'")),
+    assert_contains(
+        &terminal.run_failing(&format!("{update} 'data.total >> > 1'")),
         "line 1, column",
     );
-    has(
-        &terminal.fails(&format!("{update} '{{total: 5}}'")),
+    assert_contains(
+        &terminal.run_failing(&format!("{update} '{{total: 5}}'")),
         "would match every event",
     );
-    terminal.runs(&format!("{update} 'data.order.total > 100'"));
+    terminal.run_ok(&format!("{update} 'data.order.total > 100'"));
 
     let big = terminal.publish(r#"{"order":{"total":101}}"#);
     let small = terminal.publish(r#"{"order":{"total":7}}"#);
     let odd = terminal.publish("{}");
 
-    terminal.story_says(&big, "⇒ delivered").await;
-    terminal.story_says(&small, "its filter returned false").await;
-    has(&terminal.story_says(&odd, "⇒ dead").await, "TypeError");
-    assert_eq!(world.receiver.count("/acme/hook"), 1);
-    let tried = terminal.runs(&format!(
+    terminal.wait_for_explanation(&big, "⇒ delivered").await;
+    terminal
+        .wait_for_explanation(&small, "its filter returned false")
+        .await;
+    assert_contains(&terminal.wait_for_explanation(&odd, "⇒ dead").await, "TypeError");
+    assert_eq!(env.receiver.request_count("/acme/hook"), 1);
+    let tried = terminal.run_ok(&format!(
         "pushrail routes test --filter 'data.order.total > 1' --event {small}"
     ));
-    has(
+    assert_contains(
         &tried,
         "matches\n2 of the last 3 events would match\n1 of the events would be dead letters",
     );
-    terminal.runs("pushrail dlq replay --all --destination hook --cause script");
-    terminal.story_says(&odd, "⇒ delivered").await;
+    terminal.run_ok("pushrail dlq replay --all --destination hook --cause script");
+    terminal.wait_for_explanation(&odd, "⇒ delivered").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_previews_an_event_that_the_leader_has_just_accepted() {
-    let (world, _) = with_hook(Behaviour::default()).await;
-    let leader = world.cluster.api(world.cluster.leader().await);
-    let follower = world.cluster.api(world.cluster.follower().await);
+async fn follower_previews_just_accepted_event() {
+    let (env, _) = start_with_webhook(ResponseScript::default()).await;
+    let leader = env.cluster.api(env.cluster.leader().await);
+    let follower = env.cluster.api(env.cluster.follower().await);
 
     for number in 0..30 {
         let payload = format!(r#"{{"id":{number}}}"#);
@@ -72,38 +74,41 @@ async fn a_follower_previews_an_event_that_the_leader_has_just_accepted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn retries_and_replays_send_what_the_transform_returned_first() {
-    let (world, terminal) = with_hook(Behaviour::first(1, 500)).await;
-    terminal.runs("pushrail destinations update hook --transform '({id: data.id, chance: Math.random()})'");
+async fn retries_and_replays_reuse_transform_output() {
+    let (env, terminal) = start_with_webhook(ResponseScript::fail_first(1, 500)).await;
+    terminal.run_ok("pushrail destinations update hook --transform '({id: data.id, chance: Math.random()})'");
     let event = terminal.publish(r#"{"id":7,"card":"4242"}"#);
-    has(&terminal.story_says(&event, "⇒ delivered").await, "same payload");
+    assert_contains(
+        &terminal.wait_for_explanation(&event, "⇒ delivered").await,
+        "same payload",
+    );
     let today = "--transform '({order: data.id})'";
-    has(
-        &terminal.runs(&format!("pushrail destinations preview hook {today}")),
+    assert_contains(
+        &terminal.run_ok(&format!("pushrail destinations preview hook {today}")),
         r#"{"order":7}"#,
     );
-    terminal.runs(&format!("pushrail destinations update hook {today}"));
+    terminal.run_ok(&format!("pushrail destinations update hook {today}"));
 
     for flag in ["", "--retransform"] {
-        terminal.runs(&format!("pushrail events replay {event} {flag}"));
-        terminal.story_says(&event, "⇒ delivered").await;
+        terminal.run_ok(&format!("pushrail events replay {event} {flag}"));
+        terminal.wait_for_explanation(&event, "⇒ delivered").await;
     }
 
-    let requests = world.receiver.requests();
+    let requests = env.receiver.requests();
     assert!(
         requests
             .iter()
-            .all(|request| request.signature == Signature::Valid)
+            .all(|request| request.signature == SignatureCheck::Valid)
     );
     assert!(requests[0].body.starts_with(br#"{"id":7,"chance":"#));
     let bodies: Vec<&[u8]> = requests.iter().map(|request| request.body.as_ref()).collect();
     assert_eq!(bodies[1..], [bodies[0], bodies[0], br#"{"order":7}"#]);
-    has(&terminal.runs("pushrail changes list"), "retransformed");
+    assert_contains(&terminal.run_ok("pushrail changes list"), "retransformed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_handler_changes_the_request_within_the_guard_or_cancels_it() {
-    let (world, terminal) = with_hook(Behaviour::default()).await;
+async fn handler_can_modify_or_cancel_request() {
+    let (env, terminal) = start_with_webhook(ResponseScript::default()).await;
     let handler = "function handler(webhook) {
         while (webhook.payload.loop) {}
         webhook.cancel = webhook.payload.cancel;
@@ -113,20 +118,26 @@ async fn a_handler_changes_the_request_within_the_guard_or_cancels_it() {
         return webhook;
     }";
     std::fs::write(terminal.home.join("handler.js"), handler).unwrap();
-    terminal.runs("pushrail destinations update hook --transform-file handler.js");
+    terminal.run_ok("pushrail destinations update hook --transform-file handler.js");
     // The nodes may connect only to IPv4 loopback addresses, so this IPv6 URL must be rejected.
-    let refused = format!(r#"{{"url":"http://[::1]:{}/"}}"#, world.receiver.address().port());
+    let rejected = format!(r#"{{"url":"http://[::1]:{}/"}}"#, env.receiver.address().port());
 
     let events =
-        [r#"{"loop":true}"#, r#"{"cancel":true}"#, &refused, "{}"].map(|payload| terminal.publish(payload));
+        [r#"{"loop":true}"#, r#"{"cancel":true}"#, &rejected, "{}"].map(|payload| terminal.publish(payload));
 
-    has(&terminal.story_says(&events[0], "⇒ dead").await, "longer than");
+    assert_contains(
+        &terminal.wait_for_explanation(&events[0], "⇒ dead").await,
+        "longer than",
+    );
     terminal
-        .story_says(&events[1], "cancelled by its transform")
+        .wait_for_explanation(&events[1], "cancelled by its transform")
         .await;
-    has(&terminal.story_says(&events[2], "⇒ dead").await, "not public");
-    terminal.story_says(&events[3], "⇒ delivered").await;
-    let [request] = &world.receiver.requests()[..] else {
+    assert_contains(
+        &terminal.wait_for_explanation(&events[2], "⇒ dead").await,
+        "not public",
+    );
+    terminal.wait_for_explanation(&events[3], "⇒ delivered").await;
+    let [request] = &env.receiver.requests()[..] else {
         panic!("one request")
     };
     assert_eq!(
@@ -134,11 +145,11 @@ async fn a_handler_changes_the_request_within_the_guard_or_cancels_it() {
         ("PUT", "/acme/hook/7")
     );
     assert_eq!(request.headers["x-type"], "hook.made");
-    terminal.runs("pushrail destinations update hook --no-transform");
-    has(
-        &terminal.fails(&format!("pushrail events replay {}", events[1])),
+    terminal.run_ok("pushrail destinations update hook --no-transform");
+    assert_contains(
+        &terminal.run_failing(&format!("pushrail events replay {}", events[1])),
         "--retransform",
     );
-    terminal.runs("pushrail deliveries replay --since 1h --retransform --wait");
-    world.arrived(&world.endpoints[0], 4).await;
+    terminal.run_ok("pushrail deliveries replay --since 1h --retransform --wait");
+    env.wait_for_events(&env.endpoints[0], 4).await;
 }

@@ -4,17 +4,17 @@
 use std::net::SocketAddr;
 use std::process::Command;
 
-use harness::behaviour::Behaviour;
 use harness::eventually::eventually;
 use harness::http;
 use harness::process::pushrail_binary;
+use harness::response_script::ResponseScript;
 use serde_json::{Value, json};
 
-use crate::access::{BOOTSTRAP, call, guarded, key};
-use crate::world::{SOON, World};
+use crate::access::{BOOTSTRAP_KEY, call_api, create_api_key, start_with_auth};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 async fn get(address: SocketAddr, key: &str, path: &str) -> (u16, Value) {
-    call(address, key, "GET", path, &json!({})).await
+    call_api(address, key, "GET", path, &json!({})).await
 }
 
 async fn post(address: SocketAddr, path: &str, body: &str) -> Value {
@@ -24,14 +24,14 @@ async fn post(address: SocketAddr, path: &str, body: &str) -> Value {
 }
 
 /// Lists the events of `acme` that this query string selects, in one call.
-async fn page(address: SocketAddr, query: &str) -> Value {
+async fn search_events(address: SocketAddr, query: &str) -> Value {
     let path = format!("/v1/tenants/acme/events?consistency=linearizable&{query}");
     let (status, text) = http::get(address, &path).await.unwrap();
     assert_eq!(status, 200, "{query}: {text}");
     serde_json::from_str(&text).unwrap()
 }
 
-fn types(page: &Value) -> Vec<&str> {
+fn event_types(page: &Value) -> Vec<&str> {
     let events = page["events"].as_array().unwrap().iter();
     events
         .map(|event| event["event_type"].as_str().unwrap())
@@ -39,27 +39,30 @@ fn types(page: &Value) -> Vec<&str> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_id_alone_finds_its_event_only_for_a_key_that_may_see_it() {
-    let (mut world, _file) = guarded().await;
-    let address = world.cluster.http_addresses()[0];
+async fn lookup_by_event_id_respects_key_scope() {
+    let (mut env, _file) = start_with_auth().await;
+    let address = env.cluster.http_addresses()[0];
     let publish = "/v1/tenants/globex/events?type=foreign.paid";
-    let (_, receipt) = call(address, BOOTSTRAP, "POST", publish, &json!({})).await;
+    let (_, receipt) = call_api(address, BOOTSTRAP_KEY, "POST", publish, &json!({})).await;
     let event = receipt["event"].as_str().unwrap();
     let (own, foreign) = (
-        key(&world.cluster, "tenant", "globex").await,
-        key(&world.cluster, "reader", "acme").await,
+        create_api_key(&env.cluster, "tenant", "globex").await,
+        create_api_key(&env.cluster, "reader", "acme").await,
     );
 
-    let attempt = eventually("the event is attempted", SOON, || async {
-        let (_, story) = get(address, BOOTSTRAP, &format!("/v1/events/{event}:explain")).await;
-        let attempt = story["deliveries"][0]["attempts"][0].clone();
-        attempt.is_object().then_some(attempt).ok_or(story.to_string())
+    let attempt = eventually("the event is attempted", WAIT_TIMEOUT, || async {
+        let (_, explanation) = get(address, BOOTSTRAP_KEY, &format!("/v1/events/{event}:explain")).await;
+        let attempt = explanation["deliveries"][0]["attempts"][0].clone();
+        attempt
+            .is_object()
+            .then_some(attempt)
+            .ok_or(explanation.to_string())
     })
     .await;
 
     for id in [&receipt["event"], &attempt["delivery"], &attempt["attempt"]] {
         let path = format!("/v1/events/{}", id.as_str().unwrap());
-        for key in [BOOTSTRAP, &own] {
+        for key in [BOOTSTRAP_KEY, &own] {
             let (_, found) = get(address, key, &path).await;
             assert_eq!(found["event"]["event"], event, "{found}");
             assert_eq!(found["event"]["tenant"], "globex");
@@ -67,11 +70,13 @@ async fn an_id_alone_finds_its_event_only_for_a_key_that_may_see_it() {
         assert_eq!(get(address, &foreign, &path).await.0, 404);
     }
     let unused = "evt_00r001k3abf8knze0000000";
-    let (_, there) = get(address, &foreign, &format!("/v1/events/{event}:explain")).await;
-    let (_, nowhere) = get(address, &foreign, &format!("/v1/events/{unused}:explain")).await;
-    assert_eq!(there.to_string().replace(event, unused), nowhere.to_string());
+    let (_, existing) = get(address, &foreign, &format!("/v1/events/{event}:explain")).await;
+    let (_, missing) = get(address, &foreign, &format!("/v1/events/{unused}:explain")).await;
+    assert_eq!(existing.to_string().replace(event, unused), missing.to_string());
     assert_eq!(
-        get(address, BOOTSTRAP, &format!("/v1/events/{unused}")).await.0,
+        get(address, BOOTSTRAP_KEY, &format!("/v1/events/{unused}"))
+            .await
+            .0,
         404
     );
 
@@ -79,23 +84,24 @@ async fn an_id_alone_finds_its_event_only_for_a_key_that_may_see_it() {
         .args(["events", "explain", &format!(" {event} "), "-o", "JSON"])
         .env(
             "PUSHRAIL_SERVER",
-            world.cluster.node(1).client_address().to_string(),
+            env.cluster.node(1).client_address().to_string(),
         )
-        .env("PUSHRAIL_API_KEY", BOOTSTRAP)
+        .env("PUSHRAIL_API_KEY", BOOTSTRAP_KEY)
         .output()
         .unwrap();
     assert!(explained.status.success(), "{explained:?}");
-    let story: Value = serde_json::from_slice(&explained.stdout).unwrap();
-    assert_eq!(story["event"]["tenant"], "globex");
+    let explanation: Value = serde_json::from_slice(&explained.stdout).unwrap();
+    assert_eq!(explanation["event"]["tenant"], "globex");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_search_finds_what_people_type_and_filters_by_outcome() {
-    let mut world = World::three().await;
+async fn search_matches_free_text_and_outcome() {
+    let mut env = TestEnv::start_three_nodes().await;
     for (name, status) in [("order", 200), ("user", 400), ("invoice", 503)] {
-        world.webhook("acme", name, Behaviour::always(status)).await;
+        env.create_webhook("acme", name, ResponseScript::always(status))
+            .await;
     }
-    let address = world.cluster.http_addresses()[0];
+    let address = env.cluster.http_addresses()[0];
     let (events, batch) = ("/v1/tenants/acme/events", "/v1/tenants/acme/events:batch");
     post(
         address,
@@ -128,9 +134,11 @@ async fn a_search_finds_what_people_type_and_filters_by_outcome() {
         ("outcome=waiting", &["invoice.sent"]),
         ("outcome=unrouted", &["ping"]),
     ] {
-        eventually(query, SOON, || async {
-            let page = page(address, query).await;
-            (types(&page) == expected).then_some(()).ok_or(page.to_string())
+        eventually(query, WAIT_TIMEOUT, || async {
+            let page = search_events(address, query).await;
+            (event_types(&page) == expected)
+                .then_some(())
+                .ok_or(page.to_string())
         })
         .await;
     }
@@ -139,36 +147,36 @@ async fn a_search_finds_what_people_type_and_filters_by_outcome() {
     for _ in 0..3 {
         post(address, batch, &others).await;
     }
-    let first = page(address, "query=%2317").await;
+    let first = search_events(address, "query=%2317").await;
     assert_eq!(
-        (types(&first), &first["indexed_queries"]),
+        (event_types(&first), &first["indexed_queries"]),
         (vec![], &json!(["order=17"]))
     );
     let token = first["next_page_token"].as_str().unwrap();
-    let second = page(address, &format!("query=%2317&page_token={token}")).await;
-    assert_eq!(types(&second), ["user.made", "order.paid"]);
+    let second = search_events(address, &format!("query=%2317&page_token={token}")).await;
+    assert_eq!(event_types(&second), ["user.made", "order.paid"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn http_accepts_the_forms_of_the_command_line_and_warns_of_broken_json() {
-    let world = World::three().await;
-    world.api().create_tenant("acme").await.unwrap();
-    let address = world.cluster.http_addresses()[0];
+async fn http_accepts_cli_syntax_and_warns_on_bad_json() {
+    let env = TestEnv::start_three_nodes().await;
+    env.api().create_tenant("acme").await.unwrap();
+    let address = env.cluster.http_addresses()[0];
     let destination = json!({
         "kind": "webhook",
-        "settings": { "url": world.receiver.url("/hook"), "method": "put" },
+        "settings": { "url": env.receiver.url("/hook"), "method": "put" },
         "retry": { "window": "1h 30m" },
     });
     let publish = "/v1/tenants/acme/events?type=order.paid";
 
-    let made = post(address, "/v1/tenants/acme/destinations", &destination.to_string()).await;
+    let created = post(address, "/v1/tenants/acme/destinations", &destination.to_string()).await;
     let broken = post(address, publish, r#"{"total": 12"#).await;
-    let whole = post(address, publish, r#"{"total": 12}"#).await;
+    let valid = post(address, publish, r#"{"total": 12}"#).await;
 
-    assert_eq!(made["destination"]["settings"]["method"], "PUT");
-    assert_eq!(made["destination"]["retry"]["window"], "5400s");
-    let credential: Value = serde_json::from_str(made["credential"].as_str().unwrap()).unwrap();
-    assert_eq!(made["credential_object"], credential);
+    assert_eq!(created["destination"]["settings"]["method"], "PUT");
+    assert_eq!(created["destination"]["retry"]["window"], "5400s");
+    let credential: Value = serde_json::from_str(created["credential"].as_str().unwrap()).unwrap();
+    assert_eq!(created["credential_object"], credential);
     assert!(
         broken["warnings"][0]
             .as_str()
@@ -176,5 +184,5 @@ async fn http_accepts_the_forms_of_the_command_line_and_warns_of_broken_json() {
             .contains("line 1 column 12"),
         "{broken}"
     );
-    assert_eq!(whole["warnings"], json!([]));
+    assert_eq!(valid["warnings"], json!([]));
 }

@@ -5,13 +5,13 @@ use std::fs;
 use std::time::Duration;
 
 use harness::api_client::event;
-use harness::behaviour::{Answer, Behaviour};
-use harness::cluster::Shape;
+use harness::cluster::ClusterOptions;
 use harness::eventually::eventually;
 use harness::http::get;
+use harness::response_script::{ResponseScript, ScriptedResponse};
 use pushrail_api::v1;
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 /// Marker strings that the test puts in payloads, credentials and headers. None may appear in any log or metric, and
 /// neither may the decoded bytes of the signing secret.
@@ -28,48 +28,53 @@ const SECRET: &str = "bWFya2VyLXNlY3JldC03ZjNhLW1hcmtlci1zZWNyZXQ=";
 const SECRET_BYTES: &str = "marker-secret-7f3a";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_log_and_no_metric_holds_anything_of_a_customers() {
-    let mut world = World::of(Shape::three().set("log.level=debug").set("log.format=json")).await;
-    let base = world.receiver.url("");
-    for (name, behaviour) in [
-        ("well", Behaviour::first(2, 503)),
-        ("ill", telling(401)),
-        ("late", Behaviour::hold()),
-        ("broken", Behaviour::hangs_up(usize::MAX)),
+async fn logs_and_metrics_contain_no_customer_data() {
+    let mut env = TestEnv::start(
+        ClusterOptions::three_nodes()
+            .with_setting("log.level=debug")
+            .with_setting("log.format=json"),
+    )
+    .await;
+    let base = env.receiver.url("");
+    for (name, script) in [
+        ("well", ResponseScript::fail_first(2, 503)),
+        ("ill", respond_with_markers(401)),
+        ("late", ResponseScript::hold_until_released()),
+        ("broken", ResponseScript::hang_up_first(usize::MAX)),
     ] {
-        world.receiver.script(&format!("/{name}"), behaviour);
-        destination(&world, name, &base).await;
+        env.receiver.set_script(&format!("/{name}"), script);
+        create_marked_destination(&env, name, &base).await;
     }
     // Nothing listens on port 1, so the connection fails. The resulting error must not reveal the URL's query.
-    destination(&world, "gone", "http://127.0.0.1:1").await;
+    create_marked_destination(&env, "gone", "http://127.0.0.1:1").await;
 
-    work(&mut world).await;
+    generate_activity(&mut env).await;
 
     // Check that the markers were really sent.
-    let request = world.receiver.requests_to("/well").remove(0);
+    let request = env.receiver.requests_to("/well").remove(0);
     assert!(String::from_utf8_lossy(&request.body).contains(PAYLOAD));
     assert_eq!(request.headers["x-static"], STATIC);
     assert_eq!(request.headers["authorization"], BEARER);
     let mut searched = 0;
-    for id in world.cluster.ids() {
-        let log = fs::read_to_string(world.cluster.node(id).log()).unwrap();
+    for id in env.cluster.ids() {
+        let log = fs::read_to_string(env.cluster.node(id).log_path()).unwrap();
         assert!(
             log.contains("\"level\":\"DEBUG\""),
             "node {id} logs at level debug"
         );
-        clean(&format!("node {id}'s log"), &log);
+        assert_no_markers(&format!("node {id}'s log"), &log);
         searched += 1;
     }
-    for address in world.cluster.http_addresses() {
+    for address in env.cluster.http_addresses() {
         let (_, text) = get(address, "/metrics").await.unwrap();
-        clean(&format!("/metrics of {address}"), &text);
+        assert_no_markers(&format!("/metrics of {address}"), &text);
         searched += 1;
     }
     assert_eq!(searched, 6);
 }
 
 /// Asserts that no line contains a marker. A failure shows the line.
-fn clean(place: &str, text: &str) {
+fn assert_no_markers(source: &str, text: &str) {
     for marker in [
         PAYLOAD,
         REPLY,
@@ -83,21 +88,21 @@ fn clean(place: &str, text: &str) {
         SECRET_BYTES,
     ] {
         let found = text.lines().find(|line| line.contains(marker));
-        assert_eq!(found, None, "{marker} is in {place}");
+        assert_eq!(found, None, "{marker} is in {source}");
     }
 }
 
 /// Returns a script that responds with this status, and with marker strings in the body and in a header.
-fn telling(status: u16) -> Behaviour {
-    Behaviour::of(move |_| Answer::Status {
+fn respond_with_markers(status: u16) -> ResponseScript {
+    ResponseScript::from_fn(move |_| ScriptedResponse::Status {
         status,
         headers: vec![("x-marker", REPLY_HEADER.to_owned())],
         body: REPLY.to_owned(),
     })
 }
 
-async fn destination(world: &World, name: &str, base: &str) {
-    let api = world.api();
+async fn create_marked_destination(env: &TestEnv, name: &str, base: &str) {
+    let api = env.api();
     api.create_tenant("acme").await.unwrap();
     let url = format!("{base}/{name}?token={QUERY}");
     let request = v1::CreateDestinationRequest {
@@ -122,13 +127,13 @@ async fn destination(world: &World, name: &str, base: &str) {
     api.destinations().create(request.clone()).await.unwrap();
     // Creating a destination with a password in its URL fails, and the log must not contain the rejected URL.
     let with_user = url.replace("http://", &format!("http://{USER}:{USER}@"));
-    let refused = v1::CreateDestinationRequest {
+    let rejected = v1::CreateDestinationRequest {
         destination: "refused".to_owned(),
         settings: serde_json::json!({ "url": with_user, "headers": { "authorization": REPLY_HEADER } })
             .to_string(),
         ..request
     };
-    api.destinations().create(refused).await.unwrap_err();
+    api.destinations().create(rejected).await.unwrap_err();
     api.create_route("acme", &format!("{name}.*"), name)
         .await
         .unwrap();
@@ -142,9 +147,9 @@ fn millis(millis: i32) -> prost_types::Duration {
 }
 
 /// Publishes through every node, with failing attempts, dead letters, replays, and a killed leader.
-async fn work(world: &mut World) {
+async fn generate_activity(env: &mut TestEnv) {
     let payload = format!("{{\"note\":\"{PAYLOAD}\"}}");
-    for api in world.cluster.apis() {
+    for api in env.cluster.apis() {
         for name in ["well", "ill", "late", "broken", "gone"] {
             let mut event = event("acme", &format!("{name}.made"), payload.clone());
             event.idempotency_key = format!("{KEY}-{name}-{}", api.node());
@@ -161,51 +166,54 @@ async fn work(world: &mut World) {
             .await
             .unwrap_err();
     }
-    let leader = world.cluster.leader().await;
-    world.cluster.kill(leader);
-    eventually("all that can be is delivered", SOON, || async {
-        let taken = world.receiver.taken("/well").len();
-        (taken == 3).then_some(()).ok_or(format!("{taken} of 3"))
+    let leader = env.cluster.leader().await;
+    env.cluster.kill(leader);
+    eventually("all that can be is delivered", WAIT_TIMEOUT, || async {
+        let accepted = env.receiver.accepted_counts("/well").len();
+        (accepted == 3).then_some(()).ok_or(format!("{accepted} of 3"))
     })
     .await;
     for name in ["broken", "gone"] {
-        dead(world, name).await;
+        wait_for_dead_letters(env, name).await;
     }
-    let letters = dead(world, "ill").await;
-    let before = world.receiver.count("/ill");
+    let dead_letters = wait_for_dead_letters(env, "ill").await;
+    let before = env.receiver.request_count("/ill");
     let request = v1::ReplayDeadLettersRequest {
         tenant: "acme".to_owned(),
-        deliveries: letters.into_iter().map(|letter| letter.delivery).collect(),
+        deliveries: dead_letters
+            .into_iter()
+            .map(|dead_letter| dead_letter.delivery)
+            .collect(),
         request_id: "replay".to_owned(),
         retransform: false,
         refilter: false,
     };
-    world.api().dead_letters().replay(request).await.unwrap();
-    eventually("they are tried again", SOON, || async {
-        let count = world.receiver.count("/ill");
+    env.api().dead_letters().replay(request).await.unwrap();
+    eventually("they are tried again", WAIT_TIMEOUT, || async {
+        let count = env.receiver.request_count("/ill");
         (count >= before + 3).then_some(()).ok_or(format!("{count}"))
     })
     .await;
-    world.cluster.restart(leader);
-    world.cluster.ready().await;
+    env.cluster.restart(leader);
+    env.cluster.wait_until_ready().await;
     // Release the requests that the receiver still holds. The requests that the killed leader sent have already been
     // interrupted.
-    world.receiver.release();
-    for id in world.cluster.ids() {
-        world.cluster.node(id).terminate(Duration::from_secs(60)).await;
-        world.cluster.restart(id);
+    env.receiver.release_held();
+    for id in env.cluster.ids() {
+        env.cluster.node(id).terminate(Duration::from_secs(60)).await;
+        env.cluster.restart(id);
     }
-    world.cluster.ready().await;
+    env.cluster.wait_until_ready().await;
 }
 
 /// Waits until all three events are dead letters of a destination.
-async fn dead(world: &World, name: &str) -> Vec<v1::DeadLetter> {
-    eventually("three are dead letters", SOON, || async {
-        let letters = world.api().dead_letters_of("acme", name).await;
-        let letters = letters.map_err(|status| status.to_string())?;
-        (letters.len() == 3)
-            .then_some(letters.clone())
-            .ok_or(format!("{} of {name} are", letters.len()))
+async fn wait_for_dead_letters(env: &TestEnv, name: &str) -> Vec<v1::DeadLetter> {
+    eventually("three are dead letters", WAIT_TIMEOUT, || async {
+        let dead_letters = env.api().list_dead_letters("acme", name).await;
+        let dead_letters = dead_letters.map_err(|status| status.to_string())?;
+        (dead_letters.len() == 3)
+            .then_some(dead_letters.clone())
+            .ok_or(format!("{} of {name} are", dead_letters.len()))
     })
     .await
 }

@@ -2,18 +2,18 @@
 
 use std::time::{Duration, Instant};
 
-use harness::api_client::{ApiClient, Webhook, event, linearizable};
-use harness::behaviour::Behaviour;
+use harness::api_client::{ApiClient, WebhookSpec, event, linearizable};
 use harness::eventually::eventually;
-use harness::load::Load;
+use harness::load::LoadGenerator;
+use harness::response_script::ResponseScript;
 use pushrail_api::v1::retry_policy::Waits;
 use pushrail_api::{failure, v1};
 use tonic::{Code, Status};
 
-use crate::replicas::same_state_everywhere;
-use crate::world::{SOON, World};
+use crate::replicas::assert_replicas_identical;
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
-fn describe(version: u64, description: &str) -> v1::UpdateDestinationRequest {
+fn description_update_request(version: u64, description: &str) -> v1::UpdateDestinationRequest {
     v1::UpdateDestinationRequest {
         tenant: "acme".to_owned(),
         destination: "orders".to_owned(),
@@ -23,7 +23,7 @@ fn describe(version: u64, description: &str) -> v1::UpdateDestinationRequest {
     }
 }
 
-async fn delete(api: &ApiClient, destination: &str, request_id: &str) -> Result<(), Status> {
+async fn delete_destination(api: &ApiClient, destination: &str, request_id: &str) -> Result<(), Status> {
     let request = v1::DeleteDestinationRequest {
         tenant: "acme".to_owned(),
         destination: destination.to_owned(),
@@ -33,31 +33,34 @@ async fn delete(api: &ApiClient, destination: &str, request_id: &str) -> Result<
     api.destinations().delete(request).await.map(drop)
 }
 
-fn reason(status: &Status) -> String {
+fn error_reason(status: &Status) -> String {
     failure::reason(status).unwrap_or_default()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_updates_that_race_through_all_nodes_exactly_one_wins() {
-    let mut world = World::three().await;
-    world.webhook("acme", "orders", Behaviour::default()).await;
-    let before = world.api().destination("acme", "orders").await.unwrap();
+async fn exactly_one_concurrent_update_wins() {
+    let mut env = TestEnv::start_three_nodes().await;
+    env.create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    let before = env.api().destination("acme", "orders").await.unwrap();
 
     let mut racing = Vec::new();
     for number in 0..12 {
-        let api = world.cluster.apis()[number % 3].clone();
+        let api = env.cluster.apis()[number % 3].clone();
         racing.push(tokio::spawn(async move {
             let mut destinations = api.destinations();
-            destinations.update(describe(1, &format!("racer {number}"))).await
+            destinations
+                .update(description_update_request(1, &format!("racer {number}")))
+                .await
         }));
     }
     let mut won = Vec::new();
     for racer in racing {
         match racer.await.unwrap() {
-            Ok(answer) => won.push(answer.into_inner().destination.unwrap()),
+            Ok(response) => won.push(response.into_inner().destination.unwrap()),
             Err(status) => {
                 assert_eq!(status.code(), Code::Aborted, "{status}");
-                assert_eq!(reason(&status), "VERSION_MOVED");
+                assert_eq!(error_reason(&status), "VERSION_MOVED");
             }
         }
     }
@@ -66,47 +69,49 @@ async fn of_updates_that_race_through_all_nodes_exactly_one_wins() {
     let [winner] = won.as_slice() else {
         panic!("{} won", won.len());
     };
-    let after = world.api().destination("acme", "orders").await.unwrap();
+    let after = env.api().destination("acme", "orders").await.unwrap();
     assert_eq!((after.version, &after.description), (2, &winner.description));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_update_that_is_acknowledged_holds_for_every_attempt_that_starts() {
-    let mut world = World::three().await;
-    let owner = world.cluster.follower().await;
-    let hook = world
-        .webhook_owned_by(owner, "acme", Behaviour::default(), |hook| hook.concurrency = 1)
+async fn acknowledged_update_applies_to_new_attempts() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let owner = env.cluster.follower().await;
+    let hook = env
+        .create_webhook_owned_by(owner, "acme", ResponseScript::default(), |hook| {
+            hook.concurrency = 1
+        })
         .await;
-    let plan = harness::load::Plan {
+    let plan = harness::load::LoadPlan {
         callers: 1,
         batch: 4,
-        ..World::plan("moved", std::slice::from_ref(&hook), usize::MAX)
+        ..TestEnv::load_plan("moved", std::slice::from_ref(&hook), usize::MAX)
     };
-    let load = Load::start(world.cluster.apis(), plan);
-    eventually("it is delivered to", SOON, || async {
-        let count = world.receiver.count(&hook.path);
+    let load = LoadGenerator::start(env.cluster.apis(), plan);
+    eventually("it is delivered to", WAIT_TIMEOUT, || async {
+        let count = env.receiver.request_count(&hook.path);
         (count > 20).then_some(()).ok_or(format!("{count} requests"))
     })
     .await;
-    let api = world.cluster.api(world.cluster.leader().await);
+    let api = env.cluster.api(env.cluster.leader().await);
 
     let request = v1::UpdateDestinationRequest {
         tenant: hook.tenant.clone(),
         destination: hook.destination.clone(),
         version: 1,
-        settings: Some(format!(r#"{{"url":"{}"}}"#, world.receiver.url("/acme/moved"))),
+        settings: Some(format!(r#"{{"url":"{}"}}"#, env.receiver.url("/acme/moved"))),
         ..v1::UpdateDestinationRequest::default()
     };
     api.destinations().update(request).await.unwrap();
     let acknowledged = Instant::now();
-    eventually("it is delivered to its new place", SOON, || async {
-        let count = world.receiver.count("/acme/moved");
+    eventually("it is delivered to its new place", WAIT_TIMEOUT, || async {
+        let count = env.receiver.request_count("/acme/moved");
         (count > 20).then_some(()).ok_or(format!("{count} requests"))
     })
     .await;
-    load.stop(SOON).await;
+    load.stop(WAIT_TIMEOUT).await;
 
-    let requests = world.receiver.requests_to(&hook.path);
+    let requests = env.receiver.requests_to(&hook.path);
     let late = requests
         .iter()
         .filter(|request| request.at > acknowledged)
@@ -119,79 +124,83 @@ async fn an_update_that_is_acknowledged_holds_for_every_attempt_that_starts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removal_under_load_goes_on_after_its_leader_was_killed() {
-    let mut world = World::three().await;
+async fn destination_deletion_survives_leader_crash() {
+    let mut env = TestEnv::start_three_nodes().await;
     // Failed deliveries are retried after an hour, so all are still scheduled when the destination is deleted.
-    let hook = world
-        .webhook_with("acme", "orders", Behaviour::always(500), |hook| {
-            hook.waits = vec![Duration::from_secs(3600); 3];
+    let hook = env
+        .create_webhook_with("acme", "orders", ResponseScript::always(500), |hook| {
+            hook.retry_delays = vec![Duration::from_secs(3600); 3];
         })
         .await;
-    let other = world.webhook("acme", "other", Behaviour::default()).await;
-    let load = Load::start(
-        world.cluster.apis(),
-        World::plan("owed", std::slice::from_ref(&hook), 4000),
+    let other = env
+        .create_webhook("acme", "other", ResponseScript::default())
+        .await;
+    let load = LoadGenerator::start(
+        env.cluster.apis(),
+        TestEnv::load_plan("owed", std::slice::from_ref(&hook), 4000),
     );
-    let owed = load.finish(SOON).await.unwrap();
-    let leader = world.cluster.leader().await;
-    let live = Load::start(
-        world.cluster.apis(),
-        World::plan("live", std::slice::from_ref(&other), usize::MAX),
+    let pending = load.finish(WAIT_TIMEOUT).await.unwrap();
+    let leader = env.cluster.leader().await;
+    let live = LoadGenerator::start(
+        env.cluster.apis(),
+        TestEnv::load_plan("live", std::slice::from_ref(&other), usize::MAX),
     );
 
-    delete(&world.cluster.api(leader), "orders", "gone")
+    delete_destination(&env.cluster.api(leader), "orders", "gone")
         .await
         .unwrap();
     let acknowledged = Instant::now();
-    world.cluster.kill(leader);
-    let api = world.api();
-    eventually("all that was owed is cancelled", SOON, || async {
-        let found = cancelled(&api).await.map_err(|status| status.to_string())?;
+    env.cluster.kill(leader);
+    let api = env.api();
+    eventually("all that was owed is cancelled", WAIT_TIMEOUT, || async {
+        let found = cancelled_delivery_counts(&api)
+            .await
+            .map_err(|status| status.to_string())?;
         match found.as_slice() {
             [count] if *count > 0 => Ok(()),
             found => Err(format!("{found:?}")),
         }
     })
     .await;
-    let live = live.stop(SOON).await;
-    world.cluster.restart(leader);
-    world.cluster.ready().await;
+    let live = live.stop(WAIT_TIMEOUT).await;
+    env.cluster.restart(leader);
+    env.cluster.wait_until_ready().await;
 
     // Repeating the delete request through any node is safe. A delete request with a different request id finds no
     // destination.
-    for api in world.cluster.apis() {
-        delete(&api, "orders", "gone").await.unwrap();
-        let again = delete(&api, "orders", "another").await.unwrap_err();
-        assert_eq!(reason(&again), "DESTINATION_NOT_FOUND");
+    for api in env.cluster.apis() {
+        delete_destination(&api, "orders", "gone").await.unwrap();
+        let again = delete_destination(&api, "orders", "another").await.unwrap_err();
+        assert_eq!(error_reason(&again), "DESTINATION_NOT_FOUND");
     }
-    let late = world.receiver.requests_to(&hook.path);
+    let late = env.receiver.requests_to(&hook.path);
     let late = late.iter().filter(|request| request.at > acknowledged).count();
     assert!(
         late <= 16,
         "{late} requests after the acknowledgement, of 16 at a time at most"
     );
-    for one in owed.iter().step_by(97) {
-        let story = world
+    for acked in pending.iter().step_by(97) {
+        let explanation = env
             .api()
-            .explain(&one.tenant, &one.event, linearizable())
+            .explain(&acked.tenant, &acked.event, linearizable())
             .await
             .unwrap();
-        let delivery = story.deliveries[0].delivery.as_ref().unwrap();
-        assert_eq!(delivery.state(), v1::DeliveryState::Cancelled, "{}", one.event);
+        let delivery = explanation.deliveries[0].delivery.as_ref().unwrap();
+        assert_eq!(delivery.state(), v1::DeliveryState::Cancelled, "{}", acked.event);
         assert_eq!(
-            story.decisions[0].pattern, "orders.*",
+            explanation.decisions[0].pattern, "orders.*",
             "the route is told as it was"
         );
     }
-    world.endpoints.retain(|endpoint| endpoint.destination == "other");
-    let audit = world.audit(&world.api(), &live).await;
+    env.endpoints.retain(|endpoint| endpoint.destination == "other");
+    let audit = env.audit_deliveries(&env.api(), &live).await;
     audit.assert_clean();
     assert_eq!(audit.delivered, live.len());
-    same_state_everywhere(&mut world.cluster).await;
+    assert_replicas_identical(&mut env.cluster).await;
 }
 
 /// Returns how many deliveries each recorded deletion has cancelled.
-async fn cancelled(api: &ApiClient) -> Result<Vec<u64>, Status> {
+async fn cancelled_delivery_counts(api: &ApiClient) -> Result<Vec<u64>, Status> {
     let request = v1::ListChangesRequest {
         tenant: "acme".to_owned(),
         destination: "orders".to_owned(),
@@ -207,34 +216,34 @@ async fn cancelled(api: &ApiClient) -> Result<Vec<u64>, Status> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_name_that_is_used_again_meets_nothing_of_what_bore_it_before() {
-    let mut world = World::three().await;
-    let hook = world
-        .webhook_with("acme", "orders", Behaviour::first(1, 400), |_| {})
+async fn recreated_destination_inherits_nothing() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook_with("acme", "orders", ResponseScript::fail_first(1, 400), |_| {})
         .await;
-    let api = world.api();
+    let api = env.api();
     let before = api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
-    eventually("it is dead", SOON, || async {
-        let letters = api.dead_letters_of("acme", "orders").await;
-        let count = letters.map_err(|status| status.to_string())?.len();
+    eventually("it is dead", WAIT_TIMEOUT, || async {
+        let dead_letters = api.list_dead_letters("acme", "orders").await;
+        let count = dead_letters.map_err(|status| status.to_string())?.len();
         (count == 1).then_some(()).ok_or(format!("{count} dead letters"))
     })
     .await;
 
-    delete(&api, "orders", "gone").await.unwrap();
+    delete_destination(&api, "orders", "gone").await.unwrap();
     let repeated = api
-        .create_webhook(&Webhook::new("acme", "orders", &world.receiver.url(&hook.path)))
+        .create_webhook(&WebhookSpec::new("acme", "orders", &env.receiver.url(&hook.path)))
         .await
         .unwrap_err();
     let request = v1::CreateDestinationRequest {
         tenant: "acme".to_owned(),
         destination: "orders".to_owned(),
         kind: "webhook".to_owned(),
-        settings: format!(r#"{{"url":"{}"}}"#, world.receiver.url("/acme/anew")),
+        settings: format!(r#"{{"url":"{}"}}"#, env.receiver.url("/acme/anew")),
         request_id: "anew".to_owned(),
         ..v1::CreateDestinationRequest::default()
     };
-    let made = api.destinations().create(request).await.unwrap().into_inner();
+    let created = api.destinations().create(request).await.unwrap().into_inner();
     let unrouted = api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
     api.routes()
         .create(v1::CreateRouteRequest {
@@ -248,30 +257,38 @@ async fn a_name_that_is_used_again_meets_nothing_of_what_bore_it_before() {
         .unwrap();
     let after = api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
 
-    assert_eq!(reason(&repeated), "REMOVED_SINCE", "{repeated}");
-    let destination = made.destination.unwrap();
+    assert_eq!(error_reason(&repeated), "REMOVED_SINCE", "{repeated}");
+    let destination = created.destination.unwrap();
     assert_eq!(destination.counts.unwrap().dead, 0);
     assert!(destination.version > 2, "versions go on: {}", destination.version);
-    let stale = api.destinations().update(describe(1, "late")).await.unwrap_err();
+    let stale = api
+        .destinations()
+        .update(description_update_request(1, "late"))
+        .await
+        .unwrap_err();
     assert_eq!(
-        (stale.code(), reason(&stale)),
+        (stale.code(), error_reason(&stale)),
         (Code::Aborted, "VERSION_MOVED".to_owned())
     );
     assert_eq!(unrouted.deliveries, 0, "its routes went with it");
-    eventually("the new one gets what is for it", SOON, || async {
-        let taken = world.receiver.taken("/acme/anew");
-        (taken.len() == 1).then_some(()).ok_or(format!("{taken:?}"))
+    eventually("the new one gets what is for it", WAIT_TIMEOUT, || async {
+        let accepted = env.receiver.accepted_counts("/acme/anew");
+        (accepted.len() == 1).then_some(()).ok_or(format!("{accepted:?}"))
     })
     .await;
-    assert!(world.receiver.taken("/acme/anew").contains_key(&after.event));
-    assert_eq!(api.dead_letters_of("acme", "orders").await.unwrap(), []);
-    delete(&api, "orders", "gone").await.unwrap();
+    assert!(
+        env.receiver
+            .accepted_counts("/acme/anew")
+            .contains_key(&after.event)
+    );
+    assert_eq!(api.list_dead_letters("acme", "orders").await.unwrap(), []);
+    delete_destination(&api, "orders", "gone").await.unwrap();
     assert!(
         api.destination("acme", "orders").await.is_ok(),
         "a late repeat removes nothing"
     );
-    let story = api.explain("acme", &before.event, linearizable()).await.unwrap();
-    let step = story.deliveries[0].next.as_ref().unwrap().step.as_ref();
+    let explanation = api.explain("acme", &before.event, linearizable()).await.unwrap();
+    let step = explanation.deliveries[0].next.as_ref().unwrap().step.as_ref();
     assert!(
         matches!(step, Some(v1::next_step::Step::Cancelled(_))),
         "{step:?}"
@@ -279,30 +296,32 @@ async fn a_name_that_is_used_again_meets_nothing_of_what_bore_it_before() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_tenant_goes_only_when_it_is_empty_and_its_name_begins_anew() {
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "orders", Behaviour::default()).await;
-    let api = world.api();
+async fn only_empty_tenant_can_be_deleted_and_recreated() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    let api = env.api();
     let published = api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
-    world.arrived(&hook, 1).await;
-    world.comes_to_rest().await;
+    env.wait_for_events(&hook, 1).await;
+    env.wait_until_idle().await;
     let removal = v1::DeleteTenantRequest {
         tenant: "acme".to_owned(),
         request_id: "close".to_owned(),
         ..Default::default()
     };
 
-    let refused = api.tenants().delete(removal.clone()).await.unwrap_err();
-    delete(&api, "orders", "gone").await.unwrap();
+    let rejected = api.tenants().delete(removal.clone()).await.unwrap_err();
+    delete_destination(&api, "orders", "gone").await.unwrap();
     api.tenants().delete(removal.clone()).await.unwrap();
     api.tenants().delete(removal.clone()).await.unwrap();
 
     assert_eq!(
-        (refused.code(), reason(&refused)),
+        (rejected.code(), error_reason(&rejected)),
         (Code::FailedPrecondition, "NOT_EMPTY".to_owned())
     );
-    let nobody = api.publish(event("acme", "orders.paid", "{}")).await.unwrap_err();
-    assert_eq!(reason(&nobody), "TENANT_NOT_FOUND");
+    let missing_tenant = api.publish(event("acme", "orders.paid", "{}")).await.unwrap_err();
+    assert_eq!(error_reason(&missing_tenant), "TENANT_NOT_FOUND");
     let request = v1::CreateTenantRequest {
         tenant: "acme".to_owned(),
         request_id: "again".to_owned(),
@@ -314,7 +333,7 @@ async fn a_tenant_goes_only_when_it_is_empty_and_its_name_begins_anew() {
         .await
         .unwrap_err();
     assert_eq!(
-        reason(&foreign),
+        error_reason(&foreign),
         "EVENT_NOT_FOUND",
         "what was published before is nobody's"
     );
@@ -326,10 +345,12 @@ async fn a_tenant_goes_only_when_it_is_empty_and_its_name_begins_anew() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_route_that_changes_or_goes_changes_what_is_published_after_it() {
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "orders", Behaviour::default()).await;
-    let api = world.api();
+async fn route_changes_affect_only_later_events() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    let api = env.api();
     let routes = api
         .routes()
         .list(v1::ListRoutesRequest {
@@ -366,20 +387,21 @@ async fn a_route_that_changes_or_goes_changes_what_is_published_after_it() {
     let after = api.publish(event("acme", "invoices.sent", "{}")).await.unwrap();
 
     assert_eq!(updated.route.unwrap().version, 2);
-    assert_eq!(reason(&stale), "VERSION_MOVED");
+    assert_eq!(error_reason(&stale), "VERSION_MOVED");
     let deliveries = [&before, &other, &matching, &after].map(|receipt| receipt.deliveries);
     assert_eq!(deliveries, [1, 0, 1, 0]);
-    let taken = world.arrived(&hook, 2).await;
-    assert!(taken.contains_key(&before.event) && taken.contains_key(&matching.event));
-    let story = api.explain("acme", &before.event, linearizable()).await.unwrap();
-    assert_eq!(story.decisions[0].pattern, "orders.*", "as it was decided");
+    let accepted = env.wait_for_events(&hook, 2).await;
+    assert!(accepted.contains_key(&before.event) && accepted.contains_key(&matching.event));
+    let explanation = api.explain("acme", &before.event, linearizable()).await.unwrap();
+    assert_eq!(explanation.decisions[0].pattern, "orders.*", "as it was decided");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_late_repeat_undoes_nothing_of_what_came_in_between() {
-    let mut world = World::three().await;
-    world.webhook("acme", "orders", Behaviour::default()).await;
-    let apis = world.cluster.apis();
+async fn late_retry_does_not_undo_newer_changes() {
+    let mut env = TestEnv::start_three_nodes().await;
+    env.create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    let apis = env.cluster.apis();
     let create = |request_id: &str| v1::CreateDestinationRequest {
         tenant: "acme".to_owned(),
         destination: "orders".to_owned(),
@@ -397,19 +419,21 @@ async fn a_late_repeat_undoes_nothing_of_what_came_in_between() {
     apis[1].resume("acme", "orders").await.unwrap();
 
     let again = apis[2].destinations().pause(pause.clone()).await.unwrap();
-    for life in ["second", "third"] {
-        delete(&apis[0], "orders", &format!("before-{life}"))
+    for incarnation in ["second", "third"] {
+        delete_destination(&apis[0], "orders", &format!("before-{incarnation}"))
             .await
             .unwrap();
-        let made = apis[1].destinations().create(create(life)).await.unwrap();
-        assert_ne!(made.into_inner().credential, "");
+        let created = apis[1].destinations().create(create(incarnation)).await.unwrap();
+        assert_ne!(created.into_inner().credential, "");
     }
-    delete(&apis[2], "orders", "before-second").await.unwrap();
+    delete_destination(&apis[2], "orders", "before-second")
+        .await
+        .unwrap();
     let paused = apis[1].destinations().pause(pause).await.unwrap_err();
-    let made = apis[0].destinations().create(create("second")).await.unwrap_err();
+    let created = apis[0].destinations().create(create("second")).await.unwrap_err();
     let update = v1::UpdateDestinationRequest {
         request_id: "second".to_owned(),
-        ..describe(1, "late")
+        ..description_update_request(1, "late")
     };
     let updated = apis[0].destinations().update(update).await.unwrap_err();
     let other = v1::CreateDestinationRequest {
@@ -420,13 +444,13 @@ async fn a_late_repeat_undoes_nothing_of_what_came_in_between() {
 
     let again = again.into_inner().destination.unwrap();
     assert_eq!(again.state(), v1::DestinationState::Active);
-    for late in [paused, made] {
-        assert_eq!(reason(&late), "REMOVED_SINCE", "{late}");
+    for late in [paused, created] {
+        assert_eq!(error_reason(&late), "REMOVED_SINCE", "{late}");
     }
-    assert_eq!(reason(&updated), "VERSION_MOVED");
-    assert_eq!(reason(&other), "ALREADY_EXISTS", "{other}");
-    let stands = apis[0].destination("acme", "orders").await.unwrap();
-    assert_eq!(stands.state(), v1::DestinationState::Active);
+    assert_eq!(error_reason(&updated), "VERSION_MOVED");
+    assert_eq!(error_reason(&other), "ALREADY_EXISTS", "{other}");
+    let current = apis[0].destination("acme", "orders").await.unwrap();
+    assert_eq!(current.state(), v1::DestinationState::Active);
     let shown = apis[1]
         .destinations()
         .create(create("third"))
@@ -437,14 +461,15 @@ async fn a_late_repeat_undoes_nothing_of_what_came_in_between() {
         shown.credential, "",
         "the repeat of the one that made it is shown its secret"
     );
-    same_state_everywhere(&mut world.cluster).await;
+    assert_replicas_identical(&mut env.cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_update_changes_what_it_names_and_its_repeat_is_known_whatever_others_changed() {
-    let mut world = World::three().await;
-    world.webhook("acme", "orders", Behaviour::default()).await;
-    let apis = world.cluster.apis();
+async fn updates_are_partial_and_idempotent() {
+    let mut env = TestEnv::start_three_nodes().await;
+    env.create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    let apis = env.cluster.apis();
     let update = |version: u64, settings: &str, waits: Waits| v1::UpdateDestinationRequest {
         tenant: "acme".to_owned(),
         destination: "orders".to_owned(),
@@ -490,13 +515,13 @@ async fn an_update_changes_what_it_names_and_its_repeat_is_known_whatever_others
     let part = apis[1].destinations().update(part).await.unwrap_err();
 
     for repeat in [again, spaced] {
-        let stands = repeat.into_inner().destination.unwrap();
-        assert_eq!(stands.version, 3, "nothing was done twice");
+        let current = repeat.into_inner().destination.unwrap();
+        assert_eq!(current.version, 3, "nothing was done twice");
         assert_eq!(
-            stands.settings,
+            current.settings,
             r#"{"headers":{"x-a":"b"},"url":"http://127.0.0.1:9/new"}"#
         );
-        let waits = stands.retry.unwrap().waits.unwrap();
+        let waits = current.retry.unwrap().waits.unwrap();
         assert_eq!(waits, Waits::Explicit(v1::ExplicitWaits::default()));
     }
     assert!(part.message().contains("an explicit list of waits"), "{part}");

@@ -3,34 +3,36 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use harness::api_client::event;
-use harness::audit::settled;
-use harness::behaviour::Behaviour;
-use harness::receiver::Signature;
+use harness::audit::wait_until_drained;
+use harness::receiver::SignatureCheck;
+use harness::response_script::ResponseScript;
 use pushrail_api::v1;
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_attempt_is_signed_for_its_own_time_under_one_id() {
-    let mut world = World::three().await;
-    let hook = world
-        .webhook_with("acme", "orders", Behaviour::first(2, 500), |hook| {
-            hook.waits = vec![Duration::from_millis(1100); 3]
+async fn attempts_share_id_but_sign_own_timestamp() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook_with("acme", "orders", ResponseScript::fail_first(2, 500), |hook| {
+            hook.retry_delays = vec![Duration::from_millis(1100); 3]
         })
         .await;
 
-    let receipt = world
+    let receipt = env
         .api()
         .publish(event("acme", "orders.paid", r#"{"total":"12,50 €"}"#))
         .await
         .unwrap();
-    settled(&world.api(), &world.endpoints, SOON).await.unwrap();
+    wait_until_drained(&env.api(), &env.endpoints, WAIT_TIMEOUT)
+        .await
+        .unwrap();
 
-    let requests = world.receiver.requests_to(&hook.path);
+    let requests = env.receiver.requests_to(&hook.path);
     assert_eq!(requests.len(), 3);
     let mut stamps = Vec::new();
     for request in &requests {
-        assert_eq!(request.signature, Signature::Valid);
+        assert_eq!(request.signature, SignatureCheck::Valid);
         assert_eq!(request.webhook_id, receipt.event);
         assert_eq!(request.method, "POST");
         let header = |name: &str| request.headers.get(name).unwrap().to_str().unwrap().to_owned();
@@ -50,9 +52,11 @@ async fn every_attempt_is_signed_for_its_own_time_under_one_id() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_body_arrives_byte_for_byte_with_its_content_type() {
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "orders", Behaviour::default()).await;
+async fn body_and_content_type_arrive_unchanged() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "orders", ResponseScript::default())
+        .await;
     let bodies: Vec<(Vec<u8>, &str)> = vec![
         (Vec::new(), "application/json"),
         (
@@ -72,11 +76,11 @@ async fn the_body_arrives_byte_for_byte_with_its_content_type() {
             content_type: content_type.to_owned(),
             ..event("acme", "orders.paid", body.clone())
         };
-        published.push((world.api().publish(event).await.unwrap(), body, content_type));
+        published.push((env.api().publish(event).await.unwrap(), body, content_type));
     }
-    world.arrived(&hook, published.len()).await;
+    env.wait_for_events(&hook, published.len()).await;
 
-    let requests = world.receiver.requests_to(&hook.path);
+    let requests = env.receiver.requests_to(&hook.path);
     for (receipt, body, content_type) in published {
         let request = requests
             .iter()
@@ -87,7 +91,7 @@ async fn the_body_arrives_byte_for_byte_with_its_content_type() {
         // The reference verifier supports only text, so it cannot verify a binary body.
         let text = std::str::from_utf8(&body).is_ok();
         assert_eq!(
-            request.signature == Signature::Valid,
+            request.signature == SignatureCheck::Valid,
             text,
             "{content_type}: {:?}",
             request.signature
@@ -96,23 +100,23 @@ async fn the_body_arrives_byte_for_byte_with_its_content_type() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_verifier_refuses_what_another_secret_signed() {
-    let mut world = World::three().await;
-    let hook = world.webhook("acme", "orders", Behaviour::default()).await;
-    world
-        .receiver
-        .check(&hook.path, "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw");
+async fn verifier_rejects_signature_from_other_secret() {
+    let mut env = TestEnv::start_three_nodes().await;
+    let hook = env
+        .create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    env.receiver
+        .verify_signatures(&hook.path, "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw");
 
-    world
-        .api()
+    env.api()
         .publish(event("acme", "orders.paid", "{}"))
         .await
         .unwrap();
-    world.arrived(&hook, 1).await;
+    env.wait_for_events(&hook, 1).await;
 
-    let request = world.receiver.requests_to(&hook.path).remove(0);
+    let request = env.receiver.requests_to(&hook.path).remove(0);
     assert!(
-        matches!(request.signature, Signature::Invalid(_)),
+        matches!(request.signature, SignatureCheck::Invalid(_)),
         "{:?}",
         request.signature
     );

@@ -10,124 +10,124 @@ use harness::eventually::eventually;
 use harness::http::{Method, get, request, send};
 use harness::ports::ReservedPort;
 use harness::process::{OnHarnessExit, Process, Signal, log_tail, pushrail_binary};
-use harness::receiver::Receiver;
+use harness::receiver::WebhookReceiver;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::terminal::{Terminal, has};
-use crate::world::SOON;
+use crate::terminal::{CliTerminal, assert_contains};
+use crate::test_env::WAIT_TIMEOUT;
 
 const FLAG: &str = "--single-node";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_empty_volume_becomes_a_protected_cluster_that_a_restart_reuses() {
-    let volume = Volume::new();
-    let receiver = Receiver::start().await;
-    fs::create_dir_all(volume.path("lost+found")).unwrap();
-    volume.cli(&format!("config check {FLAG} --data-dir data"));
+async fn first_start_creates_secured_reusable_cluster() {
+    let fixture = SingleNodeFixture::new();
+    let receiver = WebhookReceiver::start().await;
+    fs::create_dir_all(fixture.path("lost+found")).unwrap();
+    fixture.run_cli(&format!("config check {FLAG} --data-dir data"));
 
-    let mut node = volume.start_ready(&[FLAG]).await;
+    let mut node = fixture.start_ready(&[FLAG]).await;
 
-    let secrets = ["first-key", "credential-keys"].map(|name| volume.secret(name));
+    let secrets = ["first-key", "credential-keys"].map(|name| fixture.read_secret(name));
     for name in ["secrets/first-key", "secrets/credential-keys"] {
-        let mode = fs::metadata(volume.path(name)).unwrap().permissions().mode();
+        let mode = fs::metadata(fixture.path(name)).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600, "{name}");
     }
-    assert_eq!(get(volume.http.address(), "/v1/tenants").await.unwrap().0, 401);
-    let listing = request(Method::GET, volume.http.address(), "/v1/tenants").bearer_auth(&secrets[0]);
+    assert_eq!(get(fixture.http.address(), "/v1/tenants").await.unwrap().0, 401);
+    let listing = request(Method::GET, fixture.http.address(), "/v1/tenants").bearer_auth(&secrets[0]);
     assert_eq!(send(listing).await.unwrap().0, 200);
-    volume.cli("tenants create acme");
-    volume.cli(&format!(
+    fixture.run_cli("tenants create acme");
+    fixture.run_cli(&format!(
         "destinations create shop --url {}",
         receiver.url("/shop")
     ));
-    volume.cli("routes create --pattern '**' --destination shop");
-    has(&volume.cli("destinations get shop"), "key-1");
-    has(&volume.cli("doctor"), "the cluster is a single node");
-    let cluster = volume.status()["cluster"].clone();
-    has(
-        &volume.twin().rejects(&[FLAG], 1).await,
+    fixture.run_cli("routes create --pattern '**' --destination shop");
+    assert_contains(&fixture.run_cli("destinations get shop"), "key-1");
+    assert_contains(&fixture.run_cli("doctor"), "the cluster is a single node");
+    let cluster = fixture.status()["cluster"].clone();
+    assert_contains(
+        &fixture.with_new_ports().start_expecting_exit(&[FLAG], 1).await,
         "another process is using",
     );
 
     node.kill();
-    let mut node = volume.start_ready(&[FLAG]).await;
+    let mut node = fixture.start_ready(&[FLAG]).await;
 
-    let event = volume.cli("publish --type order.paid --data '{}' -o name");
-    eventually("the event arrives", SOON, || async {
+    let event = fixture.run_cli("publish --type order.paid --data '{}' -o name");
+    eventually("the event arrives", WAIT_TIMEOUT, || async {
         receiver
-            .taken("/shop")
+            .accepted_counts("/shop")
             .get(&event)
             .copied()
             .ok_or("not yet".to_owned())
     })
     .await;
-    assert_eq!(volume.status()["cluster"], cluster);
+    assert_eq!(fixture.status()["cluster"], cluster);
     assert_eq!(
-        ["first-key", "credential-keys"].map(|name| volume.secret(name)),
+        ["first-key", "credential-keys"].map(|name| fixture.read_secret(name)),
         secrets
     );
-    let log = log_tail(&volume.log(), 10_000);
-    has(&log, "secrets/first-key");
+    let log = log_tail(&fixture.log_path(), 10_000);
+    assert_contains(&log, "secrets/first-key");
     for secret in &secrets {
         assert!(!log.contains(secret.trim_start_matches("key-1:")), "{log}");
     }
 
     // Deleting the first key revokes it permanently.
     node.signal(Signal::Term);
-    assert!(node.wait_for_exit(SOON).await.unwrap().success());
-    fs::remove_file(volume.path("secrets/first-key")).unwrap();
-    let _node = volume.start_ready(&[FLAG]).await;
-    assert!(!volume.path("secrets/first-key").exists());
+    assert!(node.wait_for_exit(WAIT_TIMEOUT).await.unwrap().success());
+    fs::remove_file(fixture.path("secrets/first-key")).unwrap();
+    let _node = fixture.start_ready(&[FLAG]).await;
+    assert!(!fixture.path("secrets/first-key").exists());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_first_start_that_is_killed_keeps_its_key_and_is_continued() {
+async fn killed_first_start_resumes_with_same_key() {
     for file in ["secrets", "secrets/first-key", "identity", "state", "seals"] {
-        let volume = Volume::new();
-        let mut node = volume.start(&[FLAG]);
+        let fixture = SingleNodeFixture::new();
+        let mut node = fixture.start(&[FLAG]);
         // Poll without pausing, because each step of the first start takes only milliseconds.
-        let until = Instant::now() + SOON;
-        while !volume.path(file).exists() {
+        let until = Instant::now() + WAIT_TIMEOUT;
+        while !fixture.path(file).exists() {
             assert!(
                 Instant::now() < until,
                 "no {file}: {}",
-                log_tail(&volume.log(), 20)
+                log_tail(&fixture.log_path(), 20)
             );
             std::thread::yield_now();
         }
         node.kill();
-        let key = fs::read_to_string(volume.path("secrets/first-key"));
+        let key = fs::read_to_string(fixture.path("secrets/first-key"));
 
-        let _node = volume.start_ready(&[FLAG]).await;
+        let _node = fixture.start_ready(&[FLAG]).await;
 
-        volume.cli("tenants create acme");
+        fixture.run_cli("tenants create acme");
         if let Ok(key) = key {
-            assert_eq!(volume.secret("first-key"), key.trim(), "killed at {file}");
+            assert_eq!(fixture.read_secret("first-key"), key.trim(), "killed at {file}");
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restore_does_not_read_the_api_key_file_that_was_lost_with_the_data() {
-    let volume = Volume::new();
-    let mut node = volume.start_ready(&[FLAG]).await;
-    volume.cli("cluster backup --to backup");
+async fn restore_does_not_need_api_key_file() {
+    let fixture = SingleNodeFixture::new();
+    let mut node = fixture.start_ready(&[FLAG]).await;
+    fixture.run_cli("cluster backup --to backup");
     node.kill();
-    volume.terminal().runs("mv data lost");
+    fixture.terminal().run_ok("mv data lost");
 
-    volume.cli("doctor --data-dir backup");
-    let restored = volume.cli("cluster restore --from backup --data-dir data --member 1=a:1,a:2,a:3");
+    fixture.run_cli("doctor --data-dir backup");
+    let restored = fixture.run_cli("cluster restore --from backup --data-dir data --member 1=a:1,a:2,a:3");
 
-    has(&restored, "new cluster");
+    assert_contains(&restored, "new cluster");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_partly_deleted_directory_never_gets_a_new_cluster() {
-    let volume = Volume::new();
-    volume.start_ready(&[FLAG]).await.kill();
-    let terminal = volume.terminal();
-    terminal.runs("mv data whole");
+async fn partly_deleted_directory_is_not_reinitialized() {
+    let fixture = SingleNodeFixture::new();
+    fixture.start_ready(&[FLAG]).await.kill();
+    let terminal = fixture.terminal();
+    terminal.run_ok("mv data whole");
 
     for (deleted, code, error) in [
         ("secrets", 2, "credential-keys is missing"),
@@ -139,93 +139,96 @@ async fn a_partly_deleted_directory_never_gets_a_new_cluster() {
         ),
         ("log", 65, "restore a backup"),
     ] {
-        terminal.runs(&format!(
+        terminal.run_ok(&format!(
             "rm -rf data; cp -a whole data; cd data; rm -r {deleted}"
         ));
-        let before = terminal.runs("find data | sort");
+        let before = terminal.run_ok("find data | sort");
 
-        let log = volume.rejects(&[FLAG], code).await;
+        let log = fixture.start_expecting_exit(&[FLAG], code).await;
 
-        has(&log, error);
-        assert_eq!(terminal.runs("find data | sort"), before);
+        assert_contains(&log, error);
+        assert_eq!(terminal.run_ok("find data | sort"), before);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_waits_for_its_cluster_does_not_form_one() {
-    let volume = Volume::new();
-    let mut node = volume.start(&["--node-id=1"]);
-    volume.logs("node started").await;
+async fn node_awaiting_cluster_does_not_form_its_own() {
+    let fixture = SingleNodeFixture::new();
+    let mut node = fixture.start(&["--node-id=1"]);
+    fixture.wait_for_log("node started").await;
     node.kill();
-    fs::remove_file(volume.log()).unwrap();
-    volume
+    fs::remove_file(fixture.log_path()).unwrap();
+    fixture
         .terminal()
-        .runs("echo k:$(head -c 32 /dev/urandom | base64) >ring");
+        .run_ok("echo k:$(head -c 32 /dev/urandom | base64) >ring");
     let ring = format!(
         "--set=credentials.keys_file={}",
-        volume.home.join("ring").display()
+        fixture.home.join("ring").display()
     );
 
-    let _node = volume.start(&[FLAG, &ring]);
+    let _node = fixture.start(&[FLAG, &ring]);
 
-    has(&volume.logs("node started").await, "no cluster is formed");
-    has(
-        &get(volume.http.address(), "/readyz").await.unwrap().1,
+    assert_contains(
+        &fixture.wait_for_log("node started").await,
+        "no cluster is formed",
+    );
+    assert_contains(
+        &get(fixture.http.address(), "/readyz").await.unwrap().1,
         "not in a cluster",
     );
-    assert!(!volume.path("secrets").exists());
+    assert!(!fixture.path("secrets").exists());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_flag_starts_a_member_of_a_grown_cluster_with_a_warning() {
-    let (first, second) = (Volume::new(), Volume::new());
+async fn single_node_flag_warns_in_larger_cluster() {
+    let (first, second) = (SingleNodeFixture::new(), SingleNodeFixture::new());
     let mut node = first.start_ready(&[FLAG]).await;
     let ring = format!(
         "--set=credentials.keys_file={}",
         first.path("secrets/credential-keys").display()
     );
     let _second = second.start(&["--node-id=2", &ring]);
-    second.logs("node started").await;
+    second.wait_for_log("node started").await;
     let addresses = [&second.peer, &second.client, &second.http].map(|port| port.address().to_string());
-    first.cli(&format!("cluster add --member 2={}", addresses.join(",")));
+    first.run_cli(&format!("cluster add --member 2={}", addresses.join(",")));
     let cluster = first.status()["cluster"].clone();
 
     node.kill();
     let _node = first.start(&[FLAG]);
 
-    first.logs("remove --single-node").await;
+    first.wait_for_log("remove --single-node").await;
     let status = first.status();
     assert_eq!(status["cluster"], cluster);
     assert_eq!(status["members"].as_array().unwrap().len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_configuration_file_can_name_the_key_file_and_the_certificates_names() {
-    let volume = Volume::new();
-    let [file, key] = ["node.toml", "key"].map(|name| volume.home.join(name).display().to_string());
+async fn config_sets_key_file_and_certificate_names() {
+    let fixture = SingleNodeFixture::new();
+    let [file, key] = ["node.toml", "key"].map(|name| fixture.home.join(name).display().to_string());
     let text =
         format!("single_node = true\nauth.bootstrap_key_file = \"{key}\"\ntls.names = [\"events.test\"]\n");
     fs::write(&file, text).unwrap();
-    volume.cli("config check --config node.toml --data-dir data");
+    fixture.run_cli("config check --config node.toml --data-dir data");
 
-    let _node = volume.start_ready(&["--config", &file]).await;
+    let _node = fixture.start_ready(&["--config", &file]).await;
 
-    let port = volume.http.address().port();
+    let port = fixture.http.address().port();
     let curl = |host: &str| {
         format!(
             "curl -fsS --noproxy '*' --cacert data/secrets/ca.crt --resolve {host}:{port}:127.0.0.1 \
              -H \"authorization: Bearer $(cat key)\" https://{host}:{port}/v1/tenants"
         )
     };
-    volume.terminal().runs(&curl("events.test"));
-    volume.terminal().runs(&curl("localhost"));
+    fixture.terminal().run_ok(&curl("events.test"));
+    fixture.terminal().run_ok(&curl("localhost"));
     // With this exit code, curl reports that the certificate is not valid for the name.
-    volume.terminal().exits(60, &curl("other.test"));
-    assert!(!volume.path("secrets/first-key").exists());
+    fixture.terminal().run_expecting_code(60, &curl("other.test"));
+    assert!(!fixture.path("secrets/first-key").exists());
 }
 
 /// The data directory and the ports of one node. The data directory is `data` in `home`.
-struct Volume {
+struct SingleNodeFixture {
     home: PathBuf,
     client: ReservedPort,
     peer: ReservedPort,
@@ -233,18 +236,18 @@ struct Volume {
     _directory: Option<TempDir>,
 }
 
-impl Volume {
+impl SingleNodeFixture {
     fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
-        Self::at(directory.path().to_owned(), Some(directory))
+        Self::in_directory(directory.path().to_owned(), Some(directory))
     }
 
     /// Returns the same directory with other ports.
-    fn twin(&self) -> Self {
-        Self::at(self.home.clone(), None)
+    fn with_new_ports(&self) -> Self {
+        Self::in_directory(self.home.clone(), None)
     }
 
-    fn at(home: PathBuf, directory: Option<TempDir>) -> Self {
+    fn in_directory(home: PathBuf, directory: Option<TempDir>) -> Self {
         Self {
             home,
             client: ReservedPort::reserve(),
@@ -258,12 +261,12 @@ impl Volume {
         self.home.join("data").join(name)
     }
 
-    fn secret(&self, name: &str) -> String {
+    fn read_secret(&self, name: &str) -> String {
         let text = fs::read_to_string(self.path("secrets").join(name)).unwrap();
         text.trim().to_owned()
     }
 
-    fn log(&self) -> PathBuf {
+    fn log_path(&self) -> PathBuf {
         self.home.join(format!("{}.log", self.http.address().port()))
     }
 
@@ -278,55 +281,55 @@ impl Volume {
             "--set=disk.reserve=16MiB".to_owned(),
         ];
         args.extend(flags.iter().map(|flag| (*flag).to_owned()));
-        Process::spawn(&pushrail_binary(), &args, OnHarnessExit::Kill, &self.log()).unwrap()
+        Process::spawn(&pushrail_binary(), &args, OnHarnessExit::Kill, &self.log_path()).unwrap()
     }
 
     async fn start_ready(&self, flags: &[&str]) -> Process {
         let announcements = || {
-            let log = fs::read_to_string(self.log()).unwrap_or_default();
+            let log = fs::read_to_string(self.log_path()).unwrap_or_default();
             log.matches("the single node is ready").count()
         };
         let before = announcements();
         let node = self.start(flags);
-        eventually("the node is ready", SOON, || async {
+        eventually("the node is ready", WAIT_TIMEOUT, || async {
             (announcements() > before)
                 .then_some(())
-                .ok_or_else(|| log_tail(&self.log(), 20))
+                .ok_or_else(|| log_tail(&self.log_path(), 20))
         })
         .await;
         node
     }
 
     /// Starts a node that must exit with this code, and returns its log.
-    async fn rejects(&self, flags: &[&str], code: i32) -> String {
-        fs::write(self.log(), "").unwrap();
-        let status = self.start(flags).wait_for_exit(SOON).await.unwrap();
-        let log = log_tail(&self.log(), 20);
+    async fn start_expecting_exit(&self, flags: &[&str], code: i32) -> String {
+        fs::write(self.log_path(), "").unwrap();
+        let status = self.start(flags).wait_for_exit(WAIT_TIMEOUT).await.unwrap();
+        let log = log_tail(&self.log_path(), 20);
         assert_eq!(status.code(), Some(code), "{log}");
         log
     }
 
     /// Waits until the log contains this string, and returns the log.
-    async fn logs(&self, message: &str) -> String {
-        eventually(message, SOON, || async {
-            let log = log_tail(&self.log(), 1000);
+    async fn wait_for_log(&self, message: &str) -> String {
+        eventually(message, WAIT_TIMEOUT, || async {
+            let log = log_tail(&self.log_path(), 1000);
             if log.contains(message) { Ok(log) } else { Err(log) }
         })
         .await
     }
 
-    fn terminal(&self) -> Terminal {
-        Terminal::without_cluster(&self.home)
+    fn terminal(&self) -> CliTerminal {
+        CliTerminal::without_cluster(&self.home)
     }
 
     /// Runs the command line with the first key, and returns its output.
-    fn cli(&self, command: &str) -> String {
+    fn run_cli(&self, command: &str) -> String {
         let server = self.client.address();
         let variables = format!("PUSHRAIL_SERVER={server} PUSHRAIL_API_KEY_FILE=data/secrets/first-key");
-        self.terminal().runs(&format!("{variables} pushrail {command}"))
+        self.terminal().run_ok(&format!("{variables} pushrail {command}"))
     }
 
     fn status(&self) -> Value {
-        serde_json::from_str(&self.cli("cluster status -o json")).unwrap()
+        serde_json::from_str(&self.run_cli("cluster status -o json")).unwrap()
     }
 }

@@ -15,10 +15,10 @@ use harness::process::{OnHarnessExit, Process, Signal, log_tail, pushrail_binary
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::sandbox::received;
-use crate::terminal::has;
-use crate::tidy::root;
-use crate::world::SOON;
+use crate::sandbox::wait_for_request;
+use crate::terminal::assert_contains;
+use crate::test_env::WAIT_TIMEOUT;
+use crate::tidy::repo_root;
 
 const README: &str = "README.md";
 const INSTALL: &str = "node/docs/install.md";
@@ -40,8 +40,8 @@ const SKIPPED: &[&str] = &[
 ];
 
 #[test]
-fn every_start_page_is_tested_and_every_skipped_command_exists() {
-    let index = read("node/docs/README.md");
+fn tests_cover_all_start_pages_and_skips_exist() {
+    let index = read_repo_file("node/docs/README.md");
     let start = index.split("\n## ").find(|part| part.starts_with("Start\n"));
 
     let links = start.unwrap().split("](").skip(1);
@@ -50,41 +50,43 @@ fn every_start_page_is_tested_and_every_skipped_command_exists() {
         .collect();
 
     assert_eq!(pages, [INSTALL, FIRST_EVENT, CONCEPTS]);
-    let text = [README, INSTALL, FIRST_EVENT, CONCEPTS].map(read).join("\n");
+    let text = [README, INSTALL, FIRST_EVENT, CONCEPTS]
+        .map(read_repo_file)
+        .join("\n");
     for skipped in SKIPPED {
-        assert!(commands(&text).contains(skipped), "no page has `{skipped}`");
+        assert!(shell_commands(&text).contains(skipped), "no page has `{skipped}`");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_start_pages_work_when_followed_in_order() {
-    let shell = Shell::new();
+async fn start_page_commands_work_in_order() {
+    let shell = TutorialShell::new();
 
-    let mut page = Page::open(INSTALL);
-    shell.run(&page.command("export PATH="));
-    has(
-        &shell.run(&page.command("pushrail --version")),
+    let mut page = DocPage::open(INSTALL);
+    shell.run(&page.next_command("export PATH="));
+    assert_contains(
+        &shell.run(&page.next_command("pushrail --version")),
         env!("CARGO_PKG_VERSION"),
     );
-    page.finish();
+    page.assert_all_commands_run();
 
-    let mut page = Page::open(FIRST_EVENT);
-    let sandbox = Sandbox::start(&shell, &page.command("pushrail sandbox")).await;
+    let mut page = DocPage::open(FIRST_EVENT);
+    let sandbox = SandboxProcess::start(&shell, &page.next_command("pushrail sandbox")).await;
     publish_and_explain(&shell, &sandbox, &mut page).await;
     fail_and_replay(&shell, &sandbox, &mut page).await;
-    page.finish();
+    page.assert_all_commands_run();
 
-    let mut page = Page::open(CONCEPTS);
-    has(&shell.run(&page.command("pushrail tenants create")), "acme");
-    page.finish();
+    let mut page = DocPage::open(CONCEPTS);
+    assert_contains(&shell.run(&page.next_command("pushrail tenants create")), "acme");
+    page.assert_all_commands_run();
 
     sandbox.stop().await;
 }
 
 /// Follows steps 2 and 3 of "Send your first event".
-async fn publish_and_explain(shell: &Shell, sandbox: &Sandbox, page: &mut Page) {
-    let receipt: Value = serde_json::from_str(&shell.run(&page.command("curl"))).unwrap();
-    let shown: Value = serde_json::from_str(blocks(&page.text, "json")[0]).unwrap();
+async fn publish_and_explain(shell: &TutorialShell, sandbox: &SandboxProcess, page: &mut DocPage) {
+    let receipt: Value = serde_json::from_str(&shell.run(&page.next_command("curl"))).unwrap();
+    let shown: Value = serde_json::from_str(code_blocks(&page.text, "json")[0]).unwrap();
     let fields = |object: &Value| {
         object
             .as_object()
@@ -96,12 +98,12 @@ async fn publish_and_explain(shell: &Shell, sandbox: &Sandbox, page: &mut Page) 
     assert_eq!(fields(&receipt), fields(&shown));
     assert_eq!(receipt["deliveries"], shown["deliveries"]);
     assert_eq!(receipt["duplicate"], shown["duplicate"]);
-    let request = received(sandbox.receiver, receipt["event"].as_str().unwrap(), 200).await;
-    has(&page.text, request["body"].as_str().unwrap());
-    has(&request["headers"].to_string(), "webhook-signature");
+    let request = wait_for_request(sandbox.receiver, receipt["event"].as_str().unwrap(), 200).await;
+    assert_contains(&page.text, request["body"].as_str().unwrap());
+    assert_contains(&request["headers"].to_string(), "webhook-signature");
 
-    shell.run(&page.command("event=$(pushrail publish"));
-    let explain = page.command("pushrail events explain");
+    shell.run(&page.next_command("event=$(pushrail publish"));
+    let explain = page.next_command("pushrail events explain");
     let explanation = shell.run_until(&explain, "200 delivered").await;
     for shown in [
         "routing    1 of 1 route matched",
@@ -109,40 +111,40 @@ async fn publish_and_explain(shell: &Shell, sandbox: &Sandbox, page: &mut Page) 
         "→ receiver  (webhook http://127.0.0.1:",
         "200 delivered, took ",
     ] {
-        has(&page.text, shown);
-        has(&explanation, shown);
+        assert_contains(&page.text, shown);
+        assert_contains(&explanation, shown);
     }
 }
 
 /// Follows steps 4 and 5 of "Send your first event".
-async fn fail_and_replay(shell: &Shell, sandbox: &Sandbox, page: &mut Page) {
+async fn fail_and_replay(shell: &TutorialShell, sandbox: &SandboxProcess, page: &mut DocPage) {
     sandbox.respond_with(401).await;
-    let receipt = shell.run(&page.command("pushrail publish"));
+    let receipt = shell.run(&page.next_command("pushrail publish"));
     let event = word_starting_with(&receipt, "evt_");
-    let rejected = received(sandbox.receiver, event, 401).await;
+    let rejected = wait_for_request(sandbox.receiver, event, 401).await;
     // A delivery's id begins like its event's id, but with `dlv_` in place of `evt_`.
     let delivery = event.replace("evt_", "dlv_");
     shell
-        .run_until(&page.command("pushrail dlq list"), &delivery)
+        .run_until(&page.next_command("pushrail dlq list"), &delivery)
         .await;
 
     sandbox.respond_with(200).await;
-    has(&shell.run(&page.command("pushrail dlq replay")), "done");
-    let replayed = received(sandbox.receiver, event, 200).await;
+    assert_contains(&shell.run(&page.next_command("pushrail dlq replay")), "done");
+    let replayed = wait_for_request(sandbox.receiver, event, 200).await;
     assert_eq!(replayed["body"], rejected["body"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_readmes_first_event_is_delivered_and_explained() {
-    let shell = Shell::new();
-    let mut page = Page::open(README);
-    shell.run(&page.command("export PATH="));
-    has(&shell.run("command -v pushrail"), "/target/debug/pushrail");
-    let sandbox = Sandbox::start(&shell, &page.command("pushrail sandbox")).await;
+async fn readme_first_event_is_delivered_and_explained() {
+    let shell = TutorialShell::new();
+    let mut page = DocPage::open(README);
+    shell.run(&page.next_command("export PATH="));
+    assert_contains(&shell.run("command -v pushrail"), "/target/debug/pushrail");
+    let sandbox = SandboxProcess::start(&shell, &page.next_command("pushrail sandbox")).await;
 
-    let receipt: Value = serde_json::from_str(&shell.run(&page.command("curl"))).unwrap();
+    let receipt: Value = serde_json::from_str(&shell.run(&page.next_command("curl"))).unwrap();
     let event = receipt["event"].as_str().unwrap();
-    let explain = page.command("curl").replace("evt_…", event);
+    let explain = page.next_command("curl").replace("evt_…", event);
     let explanation = shell.run_until(&explain, "\"attempts\":[{").await;
 
     let explanation: Value = serde_json::from_str(&explanation).unwrap();
@@ -150,7 +152,7 @@ async fn the_readmes_first_event_is_delivered_and_explained() {
         explanation["decisions"][0]["destination"], "receiver",
         "{explanation}"
     );
-    received(sandbox.receiver, event, 200).await;
+    wait_for_request(sandbox.receiver, event, 200).await;
     sandbox.stop().await;
 
     // This tarball has the layout of a release's, with a link in place of the binary.
@@ -158,15 +160,15 @@ async fn the_readmes_first_event_is_delivered_and_explained() {
         "mkdir -p pushrail-0/bin; cp -P target/release/pushrail pushrail-0/bin
          tar -czf pushrail-0-linux-x86_64.tar.gz pushrail-0",
     );
-    shell.run(&page.command("mkdir -p ~/.local && tar"));
-    shell.run(&page.command("export PATH="));
-    has(&shell.run("command -v pushrail"), "/.local/bin/pushrail");
-    start_a_single_node(&shell, &page.command("pushrail serve")).await;
-    page.finish();
+    shell.run(&page.next_command("mkdir -p ~/.local && tar"));
+    shell.run(&page.next_command("export PATH="));
+    assert_contains(&shell.run("command -v pushrail"), "/.local/bin/pushrail");
+    start_single_node(&shell, &page.next_command("pushrail serve")).await;
+    page.assert_all_commands_run();
 }
 
 /// Runs `command` on free ports, and calls the node with the key from the file that the README names.
-async fn start_a_single_node(shell: &Shell, command: &str) {
+async fn start_single_node(shell: &TutorialShell, command: &str) {
     let ports = [
         ReservedPort::reserve(),
         ReservedPort::reserve(),
@@ -187,16 +189,16 @@ async fn start_a_single_node(shell: &Shell, command: &str) {
 }
 
 /// A documentation page, with the commands on it that the test has not run yet.
-struct Page {
+struct DocPage {
     path: &'static str,
     text: String,
     remaining: VecDeque<String>,
 }
 
-impl Page {
+impl DocPage {
     fn open(path: &'static str) -> Self {
-        let text = read(path);
-        let remaining = commands(&text)
+        let text = read_repo_file(path);
+        let remaining = shell_commands(&text)
             .into_iter()
             .filter(|command| !SKIPPED.contains(command))
             .map(str::to_owned)
@@ -210,7 +212,7 @@ impl Page {
 
     /// Returns the next command, which must start with `prefix`.
     #[track_caller]
-    fn command(&mut self, prefix: &str) -> String {
+    fn next_command(&mut self, prefix: &str) -> String {
         let command = self.remaining.pop_front().unwrap_or_default();
         assert!(
             command.starts_with(prefix),
@@ -222,7 +224,7 @@ impl Page {
 
     /// Checks that no command is left.
     #[track_caller]
-    fn finish(self) {
+    fn assert_all_commands_run(self) {
         assert!(
             self.remaining.is_empty(),
             "{}: run these commands in the test, or add them to `SKIPPED`: {:?}",
@@ -234,11 +236,11 @@ impl Page {
 
 /// Simulates the terminal of someone who follows the documentation. Its directory has the binary under test in
 /// `target/debug` and `target/release`, as if it had just been built.
-struct Shell {
+struct TutorialShell {
     directory: TempDir,
 }
 
-impl Shell {
+impl TutorialShell {
     fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
         for profile in ["target/debug", "target/release"] {
@@ -279,7 +281,7 @@ impl Shell {
 
     /// Repeats a command until its stdout contains `expected`, and returns that output.
     async fn run_until(&self, command: &str, expected: &str) -> String {
-        eventually(command, SOON, || async {
+        eventually(command, WAIT_TIMEOUT, || async {
             let output = self.run(command);
             if output.contains(expected) {
                 Ok(output)
@@ -292,18 +294,18 @@ impl Shell {
 }
 
 /// A sandbox that runs in another terminal.
-struct Sandbox {
+struct SandboxProcess {
     process: Process,
     log: PathBuf,
     receiver: SocketAddr,
 }
 
-impl Sandbox {
+impl SandboxProcess {
     /// Starts a sandbox with `command`, and pastes the `export` lines that it prints into `shell`.
-    async fn start(shell: &Shell, command: &str) -> Self {
+    async fn start(shell: &TutorialShell, command: &str) -> Self {
         let log = shell.directory.path().join("sandbox.log");
         let process = shell.start(command, &log);
-        let output = eventually("the sandbox starts", SOON, || async {
+        let output = eventually("the sandbox starts", WAIT_TIMEOUT, || async {
             let output = log_tail(&log, 100);
             if output.contains("Ctrl-C") {
                 Ok(output)
@@ -313,11 +315,11 @@ impl Sandbox {
         })
         .await;
 
-        let printed = exports(&output);
+        let printed = export_lines(&output);
         let without_digits = |lines: &[&str]| lines.join("\n").replace(char::is_numeric, "");
         assert_eq!(
             without_digits(&printed),
-            without_digits(&exports(&read(FIRST_EVENT)))
+            without_digits(&export_lines(&read_repo_file(FIRST_EVENT)))
         );
         shell.run(&printed.join("\n"));
 
@@ -345,20 +347,20 @@ impl Sandbox {
     /// Presses Ctrl-C.
     async fn stop(mut self) {
         self.process.signal(Signal::Int);
-        let status = self.process.wait_for_exit(SOON).await.unwrap();
+        let status = self.process.wait_for_exit(WAIT_TIMEOUT).await.unwrap();
         assert!(status.success(), "{status}: {}", log_tail(&self.log, 50));
     }
 }
 
-fn read(path: &str) -> String {
-    fs::read_to_string(root().join(path)).unwrap()
+fn read_repo_file(path: &str) -> String {
+    fs::read_to_string(repo_root().join(path)).unwrap()
 }
 
 /// Returns the lines of all shell blocks, without comments.
-fn commands(text: &str) -> Vec<&str> {
+fn shell_commands(text: &str) -> Vec<&str> {
     ["sh", "bash", "shell", "console"]
         .into_iter()
-        .flat_map(|language| blocks(text, language))
+        .flat_map(|language| code_blocks(text, language))
         .flat_map(str::lines)
         .map(|line| line.split(" #").next().unwrap().trim())
         .filter(|line| !line.is_empty() && !line.starts_with('#'))
@@ -366,13 +368,13 @@ fn commands(text: &str) -> Vec<&str> {
 }
 
 /// Returns the contents of the code blocks in one language.
-fn blocks<'a>(text: &'a str, language: &str) -> Vec<&'a str> {
+fn code_blocks<'a>(text: &'a str, language: &str) -> Vec<&'a str> {
     let all = text.split("```").skip(1).step_by(2);
     all.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n'))
         .collect()
 }
 
-fn exports(text: &str) -> Vec<&str> {
+fn export_lines(text: &str) -> Vec<&str> {
     let lines = text.lines().map(str::trim);
     lines.filter(|line| line.starts_with("export ")).collect()
 }

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
-use harness::cluster::{Cluster, Shape};
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::eventually::eventually;
 use harness::node::Node;
 use harness::ports::ReservedPort;
@@ -17,10 +17,10 @@ use harness::process::{OnHarnessExit, Process, log_tail, pushrail_binary};
 use pushrail_api::v1;
 use tonic::Code;
 
-use crate::world::SOON;
+use crate::test_env::WAIT_TIMEOUT;
 
 /// Runs `pushrail_binary` until it exits. If a node starts unexpectedly, `timeout` stops it and exits with 124.
-fn run(args: &[String], env: &[(&str, &str)]) -> Output {
+fn run_until_exit(args: &[String], env: &[(&str, &str)]) -> Output {
     let mut command = Command::new("timeout");
     command
         .arg("20")
@@ -30,71 +30,74 @@ fn run(args: &[String], env: &[(&str, &str)]) -> Output {
     command.output().unwrap()
 }
 
-fn with(node: &Node, more: &[&str]) -> Vec<String> {
+fn node_args_with(node: &Node, more: &[&str]) -> Vec<String> {
     node.args()
         .into_iter()
         .chain(more.iter().map(|arg| String::from(*arg)))
         .collect()
 }
 
-fn refused(output: &Output, wanted: &[&str]) {
-    let said = String::from_utf8_lossy(&output.stderr);
+fn assert_startup_rejected(output: &Output, expected: &[&str]) {
+    let printed = String::from_utf8_lossy(&output.stderr);
     let code = output.status.code();
     assert!(
         code.is_some_and(|code| code != 0 && code != 124),
-        "code {code:?}: {said}"
+        "code {code:?}: {printed}"
     );
     assert!(
         output.stdout.is_empty(),
         "stdout: {}",
         String::from_utf8_lossy(&output.stdout)
     );
-    for word in wanted {
-        assert!(said.contains(word), "`{word}` is not in: {said}");
+    for word in expected {
+        assert!(printed.contains(word), "`{word}` is not in: {printed}");
     }
 }
 
 #[test]
-fn a_wrong_configuration_is_refused_with_key_value_and_what_is_allowed() {
+fn config_errors_name_key_and_allowed_values() {
     let directory = tempfile::tempdir().unwrap();
     let node = Node::new(1, directory.path(), &[]);
     let file = directory.path().join("node.toml");
     let file_arg = file.display().to_string();
 
     fs::write(&file, "[raft]\nheartbeat = \"100ms\"\nheartbeet = \"1s\"\n").unwrap();
-    refused(
-        &run(&with(&node, &["--config", &file_arg]), &[]),
+    assert_startup_rejected(
+        &run_until_exit(&node_args_with(&node, &["--config", &file_arg]), &[]),
         &["raft.heartbeet", "node.toml", "raft.heartbeat"],
     );
     fs::write(&file, "[raft]\nheartbeat = 100\n").unwrap();
-    refused(
-        &run(&with(&node, &["--config", &file_arg]), &[]),
+    assert_startup_rejected(
+        &run_until_exit(&node_args_with(&node, &["--config", &file_arg]), &[]),
         &["raft.heartbeat", "100", "unit"],
     );
     fs::write(&file, "listen = \n").unwrap();
-    refused(
-        &run(&with(&node, &["--config", &file_arg]), &[]),
+    assert_startup_rejected(
+        &run_until_exit(&node_args_with(&node, &["--config", &file_arg]), &[]),
         &["node.toml", "TOML"],
     );
     let absent = directory.path().join("absent.toml").display().to_string();
-    refused(&run(&with(&node, &["--config", &absent]), &[]), &["absent.toml"]);
+    assert_startup_rejected(
+        &run_until_exit(&node_args_with(&node, &["--config", &absent]), &[]),
+        &["absent.toml"],
+    );
     let environment = [("PUSHRAIL_PUBLISH__PAYLOAD_BYTES_MAX", "2GiB")];
-    refused(
-        &run(&with(&node, &[]), &environment),
+    assert_startup_rejected(
+        &run_until_exit(&node_args_with(&node, &[]), &environment),
         &["publish.payload_bytes_max", "2GiB", "1MiB"],
     );
-    refused(
-        &run(&with(&node, &["--set", "log.level=loud"]), &[]),
+    assert_startup_rejected(
+        &run_until_exit(&node_args_with(&node, &["--set", "log.level=loud"]), &[]),
         &["log.level", "loud", "warn"],
     );
-    refused(
-        &run(&with(&node, &[]), &[("PUSHRAIL_COLOUR", "red")]),
+    assert_startup_rejected(
+        &run_until_exit(&node_args_with(&node, &[]), &[("PUSHRAIL_COLOUR", "red")]),
         &["unknown key colour", "PUSHRAIL_COLOUR"],
     );
-    let mut nameless = with(&node, &[]);
+    let mut nameless = node_args_with(&node, &[]);
     nameless.drain(1..3);
-    refused(
-        &run(&nameless, &[("PUSHRAIL_NODE_ID", "none")]),
+    assert_startup_rejected(
+        &run_until_exit(&nameless, &[("PUSHRAIL_NODE_ID", "none")]),
         &["node_id", "none", "whole number"],
     );
     assert!(
@@ -104,7 +107,7 @@ fn a_wrong_configuration_is_refused_with_key_value_and_what_is_allowed() {
 }
 
 #[test]
-fn an_address_beyond_loopback_is_refused_unless_it_is_asked_for() {
+fn non_loopback_listener_requires_opt_in() {
     let directory = tempfile::tempdir().unwrap();
     let node = Node::new(1, directory.path(), &[]);
     for (key, flag) in [
@@ -116,8 +119,8 @@ fn an_address_beyond_loopback_is_refused_unless_it_is_asked_for() {
         let at = args.iter().position(|arg| arg == flag).unwrap();
         args[at + 1] = String::from("0.0.0.0:0");
 
-        refused(
-            &run(&args, &[]),
+        assert_startup_rejected(
+            &run_until_exit(&args, &[]),
             &[key, "0.0.0.0:0", "loopback", "insecure_listen"],
         );
     }
@@ -128,7 +131,7 @@ fn an_address_beyond_loopback_is_refused_unless_it_is_asked_for() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_insecure_listener_that_is_asked_for_starts_and_says_so() {
+async fn allowed_insecure_listener_starts_with_warning() {
     let directory = tempfile::tempdir().unwrap();
     let node = Node::new(1, directory.path(), &[]);
     let port = node.http_address().port();
@@ -142,12 +145,12 @@ async fn an_insecure_listener_that_is_asked_for_starts_and_says_so() {
 
     let mut process = Process::spawn(&pushrail_binary(), &args, OnHarnessExit::Kill, &log).unwrap();
 
-    eventually("it says that it is open", SOON, || async {
-        let said = log_tail(&log, 100);
-        if said.contains("insecure_listen") {
+    eventually("it says that it is open", WAIT_TIMEOUT, || async {
+        let printed = log_tail(&log, 100);
+        if printed.contains("insecure_listen") {
             Ok(())
         } else {
-            Err(said)
+            Err(printed)
         }
     })
     .await;
@@ -155,8 +158,8 @@ async fn an_insecure_listener_that_is_asked_for_starts_and_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn foreign_data_is_refused() {
-    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
+async fn rejects_foreign_data_directory() {
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
     cluster.node(1).terminate(Duration::from_secs(30)).await;
     let data = cluster.node(1).data_dir();
     let as_node = |id: u64, data: &Path| {
@@ -167,12 +170,12 @@ async fn foreign_data_is_refused() {
     };
 
     // The node rejects another node's data directory.
-    refused(&run(&as_node(2, &data), &[]), &["node"]);
+    assert_startup_rejected(&run_until_exit(&as_node(2, &data), &[]), &["node"]);
     // The node rejects a directory with unrelated files.
     let other = cluster.directory().join("other");
     fs::create_dir(&other).unwrap();
     fs::write(other.join("thesis.tex"), "\\documentclass{book}").unwrap();
-    refused(&run(&as_node(1, &other), &[]), &["other"]);
+    assert_startup_rejected(&run_until_exit(&as_node(1, &other), &[]), &["other"]);
     assert_eq!(
         fs::read_dir(&other).unwrap().count(),
         1,
@@ -184,43 +187,43 @@ async fn foreign_data_is_refused() {
         if part.file_name().to_string_lossy().to_lowercase().contains("lock") {
             continue;
         }
-        let aside = cluster.directory().join("aside");
-        fs::rename(part.path(), &aside).unwrap();
-        let output = run(&as_node(1, &data), &[]);
+        let scratch_dir = cluster.directory().join("aside");
+        fs::rename(part.path(), &scratch_dir).unwrap();
+        let output = run_until_exit(&as_node(1, &data), &[]);
         fs::remove_dir_all(part.path())
             .or_else(|_| fs::remove_file(part.path()))
             .ok();
-        fs::rename(&aside, part.path()).unwrap();
-        refused(&output, &[]);
+        fs::rename(&scratch_dir, part.path()).unwrap();
+        assert_startup_rejected(&output, &[]);
     }
     // The node starts once its directory is complete again.
     cluster.restart(1);
-    cluster.ready().await;
+    cluster.wait_until_ready().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_second_process_on_the_same_data_is_refused_and_the_first_goes_on() {
-    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
+async fn rejects_second_process_on_same_directory() {
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
     let data = cluster.node(1).data_dir();
     let mut args = Node::new(1, &cluster.directory(), &[]).args();
     let at = args.iter().position(|arg| arg == "--data-dir").unwrap();
     args[at + 1] = data.display().to_string();
 
-    refused(&run(&args, &[]), &[&data.display().to_string()]);
+    assert_startup_rejected(&run_until_exit(&args, &[]), &[&data.display().to_string()]);
 
-    cluster.check();
+    cluster.assert_no_crashes();
     cluster.api(1).create_tenant("acme").await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_of_no_cluster_answers_no_read_as_if_there_were_nothing() {
-    let mut cluster = Cluster::unformed(Shape::three()).await;
+async fn uninitialized_node_rejects_reads() {
+    let mut cluster = Cluster::new_unstarted(ClusterOptions::three_nodes()).await;
     for id in cluster.ids() {
         cluster.restart(id);
     }
     let api = cluster.api(1);
 
-    let refused = eventually("it answers", SOON, || async {
+    let rejected = eventually("it answers", WAIT_TIMEOUT, || async {
         match api.tenants().list(v1::ListTenantsRequest::default()).await {
             Err(status) if status.message().contains("has not been formed") => Ok(status),
             other => Err(format!("{other:?}")),
@@ -228,21 +231,21 @@ async fn a_node_of_no_cluster_answers_no_read_as_if_there_were_nothing() {
     })
     .await;
 
-    assert_eq!(refused.code(), Code::Unavailable);
-    cluster.form().await;
-    cluster.ready().await;
+    assert_eq!(rejected.code(), Code::Unavailable);
+    cluster.initialize().await;
+    cluster.wait_until_ready().await;
     let listed = api.tenants().list(v1::ListTenantsRequest::default()).await;
     assert!(listed.unwrap().into_inner().tenants.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_with_an_absent_member_is_not_formed_and_the_member_is_named() {
-    let mut cluster = Cluster::unformed(Shape::three()).await;
+async fn init_fails_and_names_absent_member() {
+    let mut cluster = Cluster::new_unstarted(ClusterOptions::three_nodes()).await;
     cluster.restart(1);
     cluster.restart(2);
 
-    let refused = eventually("the two answer", SOON, || async {
-        match cluster.api(1).cluster().init(cluster.members()).await {
+    let rejected = eventually("the two answer", WAIT_TIMEOUT, || async {
+        match cluster.api(1).cluster().init(cluster.init_request()).await {
             Err(status)
                 if status.code() == Code::FailedPrecondition && !status.message().contains("node 2") =>
             {
@@ -253,39 +256,42 @@ async fn a_cluster_with_an_absent_member_is_not_formed_and_the_member_is_named()
     })
     .await;
 
-    let words = refused.message();
-    assert!(words.contains("the cluster was not formed: node 3 at"), "{words}");
+    let message = rejected.message();
+    assert!(
+        message.contains("the cluster was not formed: node 3 at"),
+        "{message}"
+    );
     cluster.restart(3);
-    cluster.form().await;
-    cluster.ready().await;
+    cluster.initialize().await;
+    cluster.wait_until_ready().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_is_not_formed_of_members_at_addresses_of_others() {
-    let mut cluster = Cluster::unformed(Shape::three()).await;
+async fn init_rejects_mismatched_member_addresses() {
+    let mut cluster = Cluster::new_unstarted(ClusterOptions::three_nodes()).await;
     for id in cluster.ids() {
         cluster.restart(id);
     }
-    eventually("all answer", SOON, || async {
+    eventually("all answer", WAIT_TIMEOUT, || async {
         for api in cluster.apis() {
             api.status().await.map_err(|status| status.to_string())?;
         }
         Ok(())
     })
     .await;
-    let right = cluster.members();
-    let mut swapped = right.clone();
-    let (second, third) = (right.members[1].clone(), right.members[2].clone());
+    let correct = cluster.init_request();
+    let mut swapped = correct.clone();
+    let (second, third) = (correct.members[1].clone(), correct.members[2].clone());
     swapped.members[1].client = third.client;
     swapped.members[2].client = second.client;
-    let mut nowhere = right.clone();
-    let nobody = ReservedPort::reserve();
-    nowhere.members[2].http = nobody.address().to_string();
-    let mut crossed = right.clone();
-    crossed.members[0].client = right.members[0].http.clone();
-    crossed.members[0].http = right.members[0].client.clone();
+    let mut unreachable = correct.clone();
+    let unused_port = ReservedPort::reserve();
+    unreachable.members[2].http = unused_port.address().to_string();
+    let mut crossed = correct.clone();
+    crossed.members[0].client = correct.members[0].http.clone();
+    crossed.members[0].http = correct.members[0].client.clone();
 
-    for (members, words) in [
+    for (members, expected) in [
         (
             swapped,
             [
@@ -293,7 +299,7 @@ async fn a_cluster_is_not_formed_of_members_at_addresses_of_others() {
                 "is node 2",
             ],
         ),
-        (nowhere, ["refused", "correct its HTTP address"]),
+        (unreachable, ["refused", "correct its HTTP address"]),
         (
             crossed,
             [
@@ -302,14 +308,21 @@ async fn a_cluster_is_not_formed_of_members_at_addresses_of_others() {
             ],
         ),
     ] {
-        let asked = Instant::now();
-        let refused = cluster.api(1).cluster().init(members).await.unwrap_err();
-        assert_eq!(refused.code(), Code::FailedPrecondition, "{refused:?}");
-        for word in words {
-            assert!(refused.message().contains(word), "`{word}` is not in: {refused}");
+        let requested_at = Instant::now();
+        let rejected = cluster.api(1).cluster().init(members).await.unwrap_err();
+        assert_eq!(rejected.code(), Code::FailedPrecondition, "{rejected:?}");
+        for word in expected {
+            assert!(
+                rejected.message().contains(word),
+                "`{word}` is not in: {rejected}"
+            );
         }
-        assert!(asked.elapsed() < Duration::from_secs(5), "{:?}", asked.elapsed());
+        assert!(
+            requested_at.elapsed() < Duration::from_secs(5),
+            "{:?}",
+            requested_at.elapsed()
+        );
     }
-    cluster.form().await;
-    cluster.ready().await;
+    cluster.initialize().await;
+    cluster.wait_until_ready().await;
 }

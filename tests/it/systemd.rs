@@ -8,10 +8,10 @@ use harness::http;
 use harness::node::Node;
 use harness::process::{OnHarnessExit, Process, Signal, pushrail_binary};
 
-use crate::world::SOON;
+use crate::test_env::WAIT_TIMEOUT;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_without_a_cluster_says_that_it_is_ready_and_that_it_stops() {
+async fn notifies_ready_and_stopping_without_cluster() {
     let directory = tempfile::tempdir().unwrap();
     let node = Node::new(1, directory.path(), &[]);
     let path = directory.path().join("notify").display().to_string();
@@ -20,7 +20,7 @@ async fn a_node_without_a_cluster_says_that_it_is_ready_and_that_it_stops() {
         (format!("@{path}"), SocketAddr::from_abstract_name(&path)),
     ] {
         let socket = UnixDatagram::bind_addr(&address.unwrap()).unwrap();
-        socket.set_read_timeout(Some(SOON)).unwrap();
+        socket.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
         let next = || {
             let mut message = [0; 64];
             let length = socket.recv(&mut message).unwrap();
@@ -33,7 +33,7 @@ async fn a_node_without_a_cluster_says_that_it_is_ready_and_that_it_stops() {
             &pushrail_binary(),
             &node.args(),
             OnHarnessExit::Kill,
-            &node.log(),
+            &node.log_path(),
         )
         .unwrap();
 
@@ -41,6 +41,6 @@ async fn a_node_without_a_cluster_says_that_it_is_ready_and_that_it_stops() {
         assert_eq!(http::get(node.http_address(), "/healthz").await.unwrap().0, 200);
         process.signal(Signal::Term);
         assert_eq!(next(), b"STOPPING=1");
-        assert!(process.wait_for_exit(SOON).await.unwrap().success());
+        assert!(process.wait_for_exit(WAIT_TIMEOUT).await.unwrap().success());
     }
 }

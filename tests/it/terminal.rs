@@ -8,7 +8,7 @@ use harness::eventually::eventually;
 use harness::process::pushrail_binary;
 use serde_json::Value;
 
-use crate::world::{SOON, World};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 /// A shell function that makes the commands that read linearizable, unless they select a level themselves. A follower
 /// can acknowledge a write before it has applied it, so the default level could miss the previous command's write.
@@ -21,18 +21,18 @@ const READ_LATEST: &str = r#"pushrail() {
     command pushrail "$@"
 }"#;
 
-pub(crate) struct Terminal {
+pub(crate) struct CliTerminal {
     pub(crate) home: PathBuf,
     servers: String,
 }
 
-impl Terminal {
-    pub(crate) fn of(world: &mut World) -> Self {
-        Self::at(&mut world.cluster, 1)
+impl CliTerminal {
+    pub(crate) fn new(env: &mut TestEnv) -> Self {
+        Self::for_node(&mut env.cluster, 1)
     }
 
     /// Creates a terminal that calls one node of a cluster.
-    pub(crate) fn at(cluster: &mut Cluster, node: u64) -> Self {
+    pub(crate) fn for_node(cluster: &mut Cluster, node: u64) -> Self {
         Self {
             home: cluster.directory(),
             servers: cluster.node(node).client_address().to_string(),
@@ -47,7 +47,7 @@ impl Terminal {
     }
 
     /// Runs a shell command, in which `pushrail_binary` is the binary under test and reads the latest state.
-    pub(crate) fn output(&self, line: &str) -> Output {
+    pub(crate) fn run(&self, line: &str) -> Output {
         let path = format!(
             "{}:{}",
             pushrail_binary().parent().unwrap().display(),
@@ -67,56 +67,60 @@ impl Terminal {
     }
 
     /// Runs a command that must succeed, and returns its output.
-    pub(crate) fn runs(&self, line: &str) -> String {
-        let output = self.output(line);
+    pub(crate) fn run_ok(&self, line: &str) -> String {
+        let output = self.run(line);
         assert!(output.status.success(), "`{line}`: {output:?}");
         String::from_utf8(output.stdout).unwrap().trim_end().to_owned()
     }
 
     /// Runs a command that must fail, and returns its error.
-    pub(crate) fn fails(&self, line: &str) -> String {
-        let output = self.output(line);
+    pub(crate) fn run_failing(&self, line: &str) -> String {
+        let output = self.run(line);
         assert!(!output.status.success(), "`{line}`: {output:?}");
         String::from_utf8(output.stderr).unwrap()
     }
 
     /// Runs a command that must succeed, and returns its output as JSON.
-    pub(crate) fn json(&self, line: &str) -> Value {
-        serde_json::from_str(&self.runs(&format!("{line} -o json"))).unwrap()
+    pub(crate) fn run_json(&self, line: &str) -> Value {
+        serde_json::from_str(&self.run_ok(&format!("{line} -o json"))).unwrap()
     }
 
     /// Runs a command that must exit with this code, and returns all of its output.
-    pub(crate) fn exits(&self, code: i32, line: &str) -> String {
-        let output = self.output(line);
+    pub(crate) fn run_expecting_code(&self, code: i32, line: &str) -> String {
+        let output = self.run(line);
         assert_eq!(output.status.code(), Some(code), "`{line}`: {output:?}");
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
     }
 
     /// Repeats a command until it prints this string, and returns all of its output.
-    pub(crate) async fn says(&self, line: &str, words: &str) -> String {
-        eventually(words, SOON, || async {
-            let output = self.output(line);
+    pub(crate) async fn wait_for_output(&self, line: &str, expected: &str) -> String {
+        eventually(expected, WAIT_TIMEOUT, || async {
+            let output = self.run(line);
             let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-            if text.contains(words) { Ok(text) } else { Err(text) }
+            if text.contains(expected) {
+                Ok(text)
+            } else {
+                Err(text)
+            }
         })
         .await
     }
 
     /// Publishes an event of the type `hook.made`; returns its id.
     pub(crate) fn publish(&self, payload: &str) -> String {
-        self.runs(&format!(
+        self.run_ok(&format!(
             "pushrail publish --type hook.made --data '{payload}' -o name"
         ))
     }
 
     /// Waits until an event's explanation contains this string, and returns the explanation.
-    pub(crate) async fn story_says(&self, event: &str, words: &str) -> String {
-        self.says(&format!("pushrail events explain {event}"), words)
+    pub(crate) async fn wait_for_explanation(&self, event: &str, expected: &str) -> String {
+        self.wait_for_output(&format!("pushrail events explain {event}"), expected)
             .await
     }
 }
 
 #[track_caller]
-pub(crate) fn has(text: &str, words: &str) {
-    assert!(text.contains(words), "no `{words}` in:\n{text}");
+pub(crate) fn assert_contains(text: &str, expected: &str) {
+    assert!(text.contains(expected), "no `{expected}` in:\n{text}");
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-pub(crate) fn root() -> PathBuf {
+pub(crate) fn repo_root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }
 
 /// Returns the paths of all project files, relative to the root. Hidden files and build output are excluded.
-fn files() -> Vec<PathBuf> {
-    fn walk(directory: &Path, root: &Path, found: &mut Vec<PathBuf>) {
+fn project_files() -> Vec<PathBuf> {
+    fn collect_files(directory: &Path, root: &Path, found: &mut Vec<PathBuf>) {
         for entry in fs::read_dir(directory).unwrap() {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap().to_string_lossy().into_owned();
@@ -18,48 +18,52 @@ fn files() -> Vec<PathBuf> {
                 continue;
             }
             if path.is_dir() {
-                walk(&path, root, found);
+                collect_files(&path, root, found);
             } else {
                 found.push(path.strip_prefix(root).unwrap().to_owned());
             }
         }
     }
     let mut found = Vec::new();
-    walk(&root(), &root(), &mut found);
+    collect_files(&repo_root(), &repo_root(), &mut found);
     found.sort();
     assert!(found.len() > 50, "the project was not found: {found:?}");
     found
 }
 
-pub(crate) fn with_extension(extension: &str) -> Vec<(String, String)> {
-    let of = |path: &PathBuf| path.extension().is_some_and(|found| found == extension);
+pub(crate) fn read_files_with_extension(extension: &str) -> Vec<(String, String)> {
+    let has_extension = |path: &PathBuf| path.extension().is_some_and(|found| found == extension);
     let read = |path: PathBuf| {
-        let text = fs::read_to_string(root().join(&path)).unwrap();
+        let text = fs::read_to_string(repo_root().join(&path)).unwrap();
         (path.display().to_string(), text)
     };
-    files().into_iter().filter(of).map(read).collect()
+    project_files()
+        .into_iter()
+        .filter(has_extension)
+        .map(read)
+        .collect()
 }
 
-pub(crate) fn none(rule: &str, broken: Vec<String>) {
+pub(crate) fn assert_no_violations(rule: &str, broken: Vec<String>) {
     assert!(broken.is_empty(), "{rule}:\n  {}", broken.join("\n  "));
 }
 
 #[test]
-fn every_file_of_code_opens_with_what_it_is_in_one_to_six_lines() {
+fn source_files_start_with_short_doc_comment() {
     let mut broken = Vec::new();
-    for (path, text) in with_extension("rs") {
+    for (path, text) in read_files_with_extension("rs") {
         let head = text.lines().take_while(|line| line.starts_with("//!")).count();
         if !(1..=6).contains(&head) {
             broken.push(format!("{path}: {head} lines of `//!`"));
         }
     }
-    none("the head of a file", broken);
+    assert_no_violations("the head of a file", broken);
 }
 
 #[test]
-fn outside_json_becomes_a_value_only_through_the_bounded_parser() {
+fn untrusted_json_uses_bounded_parser() {
     let mut broken = Vec::new();
-    for (path, text) in with_extension("rs") {
+    for (path, text) in read_files_with_extension("rs") {
         let is_product = ["adapters/", "node/"]
             .iter()
             .any(|folder| path.starts_with(folder));
@@ -76,12 +80,12 @@ fn outside_json_becomes_a_value_only_through_the_bounded_parser() {
             }
         }
     }
-    none("use pushrail_model::json instead", broken);
+    assert_no_violations("use pushrail_model::json instead", broken);
 }
 
 #[test]
 fn ring_is_the_only_crypto_provider() {
-    let lock = fs::read_to_string(root().join("Cargo.lock")).unwrap();
+    let lock = fs::read_to_string(repo_root().join("Cargo.lock")).unwrap();
     let is_locked = |name: &&str| lock.contains(&format!("name = \"{name}\""));
 
     let found: Vec<&str> = ["ring", "aws-lc-rs", "openssl-sys", "native-tls"]
@@ -93,7 +97,7 @@ fn ring_is_the_only_crypto_provider() {
 }
 
 #[test]
-fn nothing_is_left_for_later_and_no_test_is_switched_off() {
+fn no_todo_markers_or_ignored_tests() {
     // The forbidden markers are assembled at run time, so that this file does not match itself.
     let marks = [
         "TO".to_owned() + "DO",
@@ -103,7 +107,7 @@ fn nothing_is_left_for_later_and_no_test_is_switched_off() {
     let attributes = ["#[ig".to_owned() + "nore", "#[should_".to_owned() + "panic"];
     let mut broken = Vec::new();
     for extension in ["rs", "proto", "toml", "md", "sh"] {
-        for (path, text) in with_extension(extension) {
+        for (path, text) in read_files_with_extension(extension) {
             for (number, line) in text.lines().enumerate() {
                 let mark = marks.iter().any(|mark| {
                     line.split(|c: char| !c.is_alphanumeric())
@@ -113,21 +117,24 @@ fn nothing_is_left_for_later_and_no_test_is_switched_off() {
                 let named = path.ends_with("conventions.md");
                 if !named
                     && (mark
-                        || (extension == "rs" && attributes.iter().any(|one| line.contains(one.as_str()))))
+                        || (extension == "rs"
+                            && attributes
+                                .iter()
+                                .any(|attribute| line.contains(attribute.as_str()))))
                 {
                     broken.push(format!("{path}:{}: {}", number + 1, line.trim()));
                 }
             }
         }
     }
-    none("left for later", broken);
+    assert_no_violations("left for later", broken);
 }
 
 #[test]
-fn no_test_sleeps_for_a_time_that_somebody_guessed() {
+fn tests_do_not_use_fixed_sleeps() {
     let sleep = "sle".to_owned() + "ep(";
     let mut broken = Vec::new();
-    for (path, text) in with_extension("rs") {
+    for (path, text) in read_files_with_extension("rs") {
         let test = path.starts_with("tests/");
         for (number, line) in text.lines().enumerate() {
             if test && line.contains(&sleep) {
@@ -135,11 +142,11 @@ fn no_test_sleeps_for_a_time_that_somebody_guessed() {
             }
         }
     }
-    none("sleeps", broken);
+    assert_no_violations("sleeps", broken);
 }
 
 #[test]
-fn the_root_has_only_the_known_entries() {
+fn repo_root_has_only_known_entries() {
     let known = [
         "Cargo.lock",
         "Cargo.toml",
@@ -154,13 +161,13 @@ fn the_root_has_only_the_known_entries() {
         "tests",
     ];
     let mut broken = Vec::new();
-    for entry in fs::read_dir(root()).unwrap() {
+    for entry in fs::read_dir(repo_root()).unwrap() {
         let name = entry.unwrap().file_name().to_string_lossy().into_owned();
         if !name.starts_with('.') && !known.contains(&name.as_str()) {
             broken.push(name);
         }
     }
-    none("top-level entries", broken);
+    assert_no_violations("top-level entries", broken);
 }
 
 #[test]
@@ -190,23 +197,23 @@ fn every_crate_has_its_docs() {
     ];
     let missing = docs
         .iter()
-        .filter(|doc| !root().join(doc).is_file())
+        .filter(|doc| !repo_root().join(doc).is_file())
         .map(|doc| (*doc).to_owned());
-    none("docs", missing.collect());
+    assert_no_violations("docs", missing.collect());
 }
 
 #[test]
-fn every_field_and_call_of_the_public_contract_says_what_it_is() {
+fn public_proto_items_are_documented() {
     let mut broken = Vec::new();
-    for (path, text) in with_extension("proto") {
+    for (path, text) in read_files_with_extension("proto") {
         if !path.starts_with("node/api/proto/pushrail") {
             continue;
         }
         let lines: Vec<&str> = text.lines().map(str::trim).collect();
         for (number, pair) in lines.windows(2).enumerate() {
             let (before, line) = (pair[0], pair[1]);
-            let of_the_file = line.starts_with("syntax") || line.starts_with("option ");
-            let field = line.ends_with(';') && line.contains(" = ") && !of_the_file;
+            let is_file_level = line.starts_with("syntax") || line.starts_with("option ");
+            let field = line.ends_with(';') && line.contains(" = ") && !is_file_level;
             let named = ["rpc ", "message ", "service ", "enum "]
                 .iter()
                 .any(|word| line.starts_with(word));
@@ -215,13 +222,13 @@ fn every_field_and_call_of_the_public_contract_says_what_it_is() {
             }
         }
     }
-    none("fields and calls without a comment", broken);
+    assert_no_violations("fields and calls without a comment", broken);
 }
 
 #[test]
-fn openraft_and_bincode_stay_where_they_can_be_exchanged() {
+fn openraft_and_bincode_stay_in_allowed_modules() {
     let mut broken = Vec::new();
-    for (path, text) in with_extension("rs") {
+    for (path, text) in read_files_with_extension("rs") {
         let code: Vec<&str> = text
             .lines()
             .filter(|line| !line.trim_start().starts_with("//"))
@@ -236,14 +243,20 @@ fn openraft_and_bincode_stay_where_they_can_be_exchanged() {
             broken.push(format!("{path} names bincode"));
         }
     }
-    none("foreign names", broken);
+    assert_no_violations("foreign names", broken);
 }
 
 #[test]
-fn every_sentence_of_the_loss_contract_names_a_check_that_exists() {
-    let contract = fs::read_to_string(root().join("node/docs/loss-contract.md")).unwrap();
-    let code: Vec<String> = with_extension("rs").into_iter().map(|(_, text)| text).collect();
-    let scenarios: BTreeSet<String> = with_extension("txt").into_iter().map(|(path, _)| path).collect();
+fn loss_contract_references_existing_checks() {
+    let contract = fs::read_to_string(repo_root().join("node/docs/loss-contract.md")).unwrap();
+    let code: Vec<String> = read_files_with_extension("rs")
+        .into_iter()
+        .map(|(_, text)| text)
+        .collect();
+    let scenarios: BTreeSet<String> = read_files_with_extension("txt")
+        .into_iter()
+        .map(|(path, _)| path)
+        .collect();
     let mut checks = 0;
     let mut broken = Vec::new();
     for (number, line) in contract.lines().enumerate() {
@@ -265,11 +278,11 @@ fn every_sentence_of_the_loss_contract_names_a_check_that_exists() {
         }
     }
     assert!(checks >= 10, "only {checks} checks are named");
-    none("checks that do not exist", broken);
+    assert_no_violations("checks that do not exist", broken);
 }
 
 #[test]
-fn no_file_knows_the_machine_it_was_written_on() {
+fn files_contain_no_machine_specific_paths() {
     let homes = [
         "/ro".to_owned() + "ot/",
         "/wo".to_owned() + "rk/",
@@ -277,7 +290,7 @@ fn no_file_knows_the_machine_it_was_written_on() {
     ];
     let mut broken = Vec::new();
     for extension in ["rs", "proto", "toml", "md", "sh"] {
-        for (path, text) in with_extension(extension) {
+        for (path, text) in read_files_with_extension(extension) {
             for (number, line) in text.lines().enumerate() {
                 if homes.iter().any(|home| line.contains(home.as_str())) {
                     broken.push(format!("{path}:{}: {}", number + 1, line.trim()));
@@ -285,5 +298,5 @@ fn no_file_knows_the_machine_it_was_written_on() {
             }
         }
     }
-    none("paths of one machine", broken);
+    assert_no_violations("paths of one machine", broken);
 }

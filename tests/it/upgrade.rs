@@ -2,17 +2,17 @@
 
 use std::path::Path;
 
-use harness::behaviour::Behaviour;
-use harness::cluster::{Shape, node_of};
+use harness::cluster::{ClusterOptions, member_id};
 use harness::eventually::eventually;
-use harness::load::{Load, Plan};
+use harness::load::{LoadGenerator, LoadPlan};
 use harness::process::pushrail_binary;
-use harness::released::{NEWEST_RELEASE, data_format, program};
+use harness::released::{NEWEST_RELEASE, data_format, unpack_binary};
+use harness::response_script::ResponseScript;
 use pushrail_api::v1::ClusterStatusResponse;
 use tonic::Code;
 
-use crate::replicas::same_state_everywhere;
-use crate::world::{SOON, World};
+use crate::replicas::assert_replicas_identical;
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The version that the newest release reports.
@@ -23,53 +23,55 @@ mod mixed_versions {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_cluster_of_the_first_release_is_upgraded_under_load_and_back_until_its_format_is_raised() {
-        let aside = tempfile::tempdir().unwrap();
-        let old = program("2d739e8", aside.path());
-        let mut world = World::of(Shape::three().program(&old)).await;
-        world.webhook("acme", "orders", Behaviour::default()).await;
-        world.webhook("acme", "flaky", Behaviour::first(1, 503)).await;
+    async fn first_release_upgrades_and_rolls_back_under_load() {
+        let scratch_dir = tempfile::tempdir().unwrap();
+        let old = unpack_binary("2d739e8", scratch_dir.path());
+        let mut env = TestEnv::start(ClusterOptions::three_nodes().with_program(&old)).await;
+        env.create_webhook("acme", "orders", ResponseScript::default())
+            .await;
+        env.create_webhook("acme", "flaky", ResponseScript::fail_first(1, 503))
+            .await;
         // Use one caller, because the old binary is optimised and accepts events faster than the test build applies
         // them.
-        let plan = Plan {
+        let plan = LoadPlan {
             callers: 1,
-            ..World::plan("upgrade", &world.endpoints, usize::MAX)
+            ..TestEnv::load_plan("upgrade", &env.endpoints, usize::MAX)
         };
-        let load = Load::start(world.cluster.apis(), plan);
-        load.reaches(200, SOON).await;
+        let load = LoadGenerator::start(env.cluster.apis(), plan);
+        load.wait_for_acknowledged(200, WAIT_TIMEOUT).await;
 
         // During the upgrade, the data stays in the format that the old version reads.
-        restart_with(&mut world, &load, &pushrail_binary(), &[1]).await;
-        let held = world.cluster.api(1).raise_format().await.unwrap_err();
+        rolling_restart_with(&mut env, &load, &pushrail_binary(), &[1]).await;
+        let held = env.cluster.api(1).raise_format().await.unwrap_err();
         assert_eq!(held.code(), Code::FailedPrecondition, "{held}");
         assert!(
             held.message().contains("node 2") && held.message().contains("node 3"),
             "{held}"
         );
         assert!(!held.message().contains("node 1"), "{held}");
-        restart_with(&mut world, &load, &pushrail_binary(), &[2, 3]).await;
-        let refused = world.api().create_tenant("cus_9s6XKzk").await.unwrap_err();
-        assert_eq!(refused.code(), Code::FailedPrecondition, "{refused}");
+        rolling_restart_with(&mut env, &load, &pushrail_binary(), &[2, 3]).await;
+        let rejected = env.api().create_tenant("cus_9s6XKzk").await.unwrap_err();
+        assert_eq!(rejected.code(), Code::FailedPrecondition, "{rejected}");
 
         // An operator rolls back, and then upgrades again.
-        restart_with(&mut world, &load, &old, &[1, 2, 3]).await;
-        restart_with(&mut world, &load, &pushrail_binary(), &[3, 2, 1]).await;
+        rolling_restart_with(&mut env, &load, &old, &[1, 2, 3]).await;
+        rolling_restart_with(&mut env, &load, &pushrail_binary(), &[3, 2, 1]).await;
 
-        let status = world.api().status().await.unwrap();
+        let status = env.api().status().await.unwrap();
         assert_eq!(status.format, 1);
         assert!(
             status.members.iter().all(|member| member.format > 1),
             "{status:?}"
         );
-        let format = world.api().raise_format().await.unwrap();
+        let format = env.api().raise_format().await.unwrap();
         assert!(format > 1);
         assert_eq!(
-            world.api().raise_format().await.unwrap(),
+            env.api().raise_format().await.unwrap(),
             format,
             "a repeat changes nothing"
         );
-        eventually("all nodes know the new format", SOON, || async {
-            for api in world.cluster.apis() {
+        eventually("all nodes know the new format", WAIT_TIMEOUT, || async {
+            for api in env.cluster.apis() {
                 let status = api.status().await.map_err(|status| status.to_string())?;
                 if status.format != format {
                     return Err(format!("node {} has format {}", api.node(), status.format));
@@ -78,95 +80,101 @@ mod mixed_versions {
             Ok(())
         })
         .await;
-        world.api().create_tenant("cus_9s6XKzk").await.unwrap();
-        load.reaches(load.acknowledged() + 200, SOON).await;
+        env.api().create_tenant("cus_9s6XKzk").await.unwrap();
+        load.wait_for_acknowledged(load.acknowledged_count() + 200, WAIT_TIMEOUT)
+            .await;
 
-        refuses_its_directory(&mut world, &old).await;
+        assert_old_binary_rejects_directory(&mut env, &old).await;
 
-        let acknowledged = load.stop(SOON).await;
-        let audit = world.audit(&world.api(), &acknowledged).await;
+        let acknowledged = load.stop(WAIT_TIMEOUT).await;
+        let audit = env.audit_deliveries(&env.api(), &acknowledged).await;
         audit.assert_clean();
         assert_eq!(audit.delivered, acknowledged.len());
-        same_state_everywhere(&mut world.cluster).await;
+        assert_replicas_identical(&mut env.cluster).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_cluster_of_the_second_release_is_upgraded_under_load_and_back() {
-        let aside = tempfile::tempdir().unwrap();
-        let old = program("9aaaee1", aside.path());
-        let mut world = World::of(Shape::three().program(&old)).await;
-        world.webhook("acme", "orders", Behaviour::default()).await;
-        world.webhook("acme", "flaky", Behaviour::first(1, 503)).await;
-        let plan = Plan {
+    async fn second_release_upgrades_and_rolls_back() {
+        let scratch_dir = tempfile::tempdir().unwrap();
+        let old = unpack_binary("9aaaee1", scratch_dir.path());
+        let mut env = TestEnv::start(ClusterOptions::three_nodes().with_program(&old)).await;
+        env.create_webhook("acme", "orders", ResponseScript::default())
+            .await;
+        env.create_webhook("acme", "flaky", ResponseScript::fail_first(1, 503))
+            .await;
+        let plan = LoadPlan {
             callers: 1,
-            ..World::plan("upgrade", &world.endpoints, usize::MAX)
+            ..TestEnv::load_plan("upgrade", &env.endpoints, usize::MAX)
         };
-        let load = Load::start(world.cluster.apis(), plan);
-        load.reaches(200, SOON).await;
+        let load = LoadGenerator::start(env.cluster.apis(), plan);
+        load.wait_for_acknowledged(200, WAIT_TIMEOUT).await;
 
         // The old release does not report its version. An upgraded node shows its own version, whichever node is the
         // leader.
-        restart_with(&mut world, &load, &pushrail_binary(), &[1]).await;
+        rolling_restart_with(&mut env, &load, &pushrail_binary(), &[1]).await;
         assert_eq!(
-            versions(&world.cluster.api(1).status().await.unwrap()),
+            member_versions(&env.cluster.api(1).status().await.unwrap()),
             [VERSION, "", ""]
         );
-        restart_with(&mut world, &load, &pushrail_binary(), &[2, 3]).await;
-        restart_with(&mut world, &load, &old, &[1, 2, 3]).await;
-        restart_with(&mut world, &load, &pushrail_binary(), &[3, 2, 1]).await;
+        rolling_restart_with(&mut env, &load, &pushrail_binary(), &[2, 3]).await;
+        rolling_restart_with(&mut env, &load, &old, &[1, 2, 3]).await;
+        rolling_restart_with(&mut env, &load, &pushrail_binary(), &[3, 2, 1]).await;
 
-        let status = world.api().status().await.unwrap();
-        assert_eq!((status.format, versions(&status)), (2, vec![VERSION; 3]));
-        assert_eq!(world.api().raise_format().await.unwrap(), 3);
-        load.reaches(load.acknowledged() + 200, SOON).await;
-        refuses_its_directory(&mut world, &old).await;
-        let acknowledged = load.stop(SOON).await;
-        let audit = world.audit(&world.api(), &acknowledged).await;
+        let status = env.api().status().await.unwrap();
+        assert_eq!((status.format, member_versions(&status)), (2, vec![VERSION; 3]));
+        assert_eq!(env.api().raise_format().await.unwrap(), 3);
+        load.wait_for_acknowledged(load.acknowledged_count() + 200, WAIT_TIMEOUT)
+            .await;
+        assert_old_binary_rejects_directory(&mut env, &old).await;
+        let acknowledged = load.stop(WAIT_TIMEOUT).await;
+        let audit = env.audit_deliveries(&env.api(), &acknowledged).await;
         audit.assert_clean();
         assert_eq!(audit.delivered, acknowledged.len());
-        same_state_everywhere(&mut world.cluster).await;
+        assert_replicas_identical(&mut env.cluster).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn upgrades_and_rolls_back_newest_release() {
         let directory = tempfile::tempdir().unwrap();
-        let old = program(NEWEST_RELEASE, directory.path());
-        let mut world = World::of(Shape::three().program(&old)).await;
-        world.webhook("acme", "orders", Behaviour::default()).await;
-        world.webhook("acme", "flaky", Behaviour::first(1, 503)).await;
-        let plan = Plan {
+        let old = unpack_binary(NEWEST_RELEASE, directory.path());
+        let mut env = TestEnv::start(ClusterOptions::three_nodes().with_program(&old)).await;
+        env.create_webhook("acme", "orders", ResponseScript::default())
+            .await;
+        env.create_webhook("acme", "flaky", ResponseScript::fail_first(1, 503))
+            .await;
+        let plan = LoadPlan {
             callers: 1,
-            ..World::plan("upgrade", &world.endpoints, usize::MAX)
+            ..TestEnv::load_plan("upgrade", &env.endpoints, usize::MAX)
         };
-        let load = Load::start(world.cluster.apis(), plan);
-        load.reaches(200, SOON).await;
+        let load = LoadGenerator::start(env.cluster.apis(), plan);
+        load.wait_for_acknowledged(200, WAIT_TIMEOUT).await;
 
-        restart_with(&mut world, &load, &pushrail_binary(), &[1]).await;
-        wait_for_versions(&world, [VERSION, RELEASED_VERSION, RELEASED_VERSION]).await;
-        restart_with(&mut world, &load, &pushrail_binary(), &[2, 3]).await;
-        wait_for_versions(&world, [VERSION; 3]).await;
+        rolling_restart_with(&mut env, &load, &pushrail_binary(), &[1]).await;
+        wait_for_versions(&env, [VERSION, RELEASED_VERSION, RELEASED_VERSION]).await;
+        rolling_restart_with(&mut env, &load, &pushrail_binary(), &[2, 3]).await;
+        wait_for_versions(&env, [VERSION; 3]).await;
         // Both versions have the same data format, so even a finished upgrade can be rolled back.
         assert_eq!(
-            world.api().raise_format().await.unwrap(),
+            env.api().raise_format().await.unwrap(),
             data_format(NEWEST_RELEASE)
         );
-        restart_with(&mut world, &load, &old, &[3, 2, 1]).await;
-        wait_for_versions(&world, [RELEASED_VERSION; 3]).await;
+        rolling_restart_with(&mut env, &load, &old, &[3, 2, 1]).await;
+        wait_for_versions(&env, [RELEASED_VERSION; 3]).await;
 
-        let acknowledged = load.stop(SOON).await;
-        let audit = world.audit(&world.api(), &acknowledged).await;
+        let acknowledged = load.stop(WAIT_TIMEOUT).await;
+        let audit = env.audit_deliveries(&env.api(), &acknowledged).await;
         audit.assert_clean();
         assert_eq!(audit.delivered, acknowledged.len());
-        same_state_everywhere(&mut world.cluster).await;
+        assert_replicas_identical(&mut env.cluster).await;
     }
 }
 
 /// Waits until every node reports these versions for the members.
-async fn wait_for_versions(world: &World, expected: [&str; 3]) {
-    for api in world.cluster.apis() {
-        eventually("the members report their versions", SOON, || async {
+async fn wait_for_versions(env: &TestEnv, expected: [&str; 3]) {
+    for api in env.cluster.apis() {
+        eventually("the members report their versions", WAIT_TIMEOUT, || async {
             let status = api.status().await.map_err(|status| status.to_string())?;
-            let found = versions(&status);
+            let found = member_versions(&status);
             (found == expected)
                 .then_some(())
                 .ok_or_else(|| format!("{found:?}"))
@@ -176,29 +184,29 @@ async fn wait_for_versions(world: &World, expected: [&str; 3]) {
 }
 
 /// Checks that a rollback is impossible once the format is raised, and that the old version reports this.
-async fn refuses_its_directory(world: &mut World, old: &Path) {
-    world.cluster.catch_up().await;
-    let refusing = world.cluster.follower().await;
-    world.cluster.node(refusing).terminate(SOON).await;
-    world.cluster.node(refusing).run_with(old);
-    world.cluster.restart(refusing);
-    let ended = world
+async fn assert_old_binary_rejects_directory(env: &mut TestEnv, old: &Path) {
+    env.cluster.wait_for_catch_up().await;
+    let downgraded = env.cluster.follower().await;
+    env.cluster.node(downgraded).terminate(WAIT_TIMEOUT).await;
+    env.cluster.node(downgraded).set_program(old);
+    env.cluster.restart(downgraded);
+    let ended = env
         .cluster
-        .node(refusing)
+        .node(downgraded)
         .process()
-        .wait_for_exit(SOON)
+        .wait_for_exit(WAIT_TIMEOUT)
         .await
         .unwrap();
     assert!(!ended.success());
-    let said = world.cluster.node(refusing).tail();
-    assert!(said.contains("written by a later version"), "{said}");
-    world.cluster.kill(refusing);
-    world.cluster.node(refusing).run_with(&pushrail_binary());
-    world.cluster.restart(refusing);
-    world.cluster.ready().await;
+    let log_tail = env.cluster.node(downgraded).log_tail();
+    assert!(log_tail.contains("written by a later version"), "{log_tail}");
+    env.cluster.kill(downgraded);
+    env.cluster.node(downgraded).set_program(&pushrail_binary());
+    env.cluster.restart(downgraded);
+    env.cluster.wait_until_ready().await;
 }
 
-fn versions(status: &ClusterStatusResponse) -> Vec<&str> {
+fn member_versions(status: &ClusterStatusResponse) -> Vec<&str> {
     status
         .members
         .iter()
@@ -207,19 +215,20 @@ fn versions(status: &ClusterStatusResponse) -> Vec<&str> {
 }
 
 /// Restarts the nodes gracefully, one at a time, while callers publish.
-async fn restart_with(world: &mut World, load: &Load, program: &Path, nodes: &[u64]) {
+async fn rolling_restart_with(env: &mut TestEnv, load: &LoadGenerator, program: &Path, nodes: &[u64]) {
     for &id in nodes {
-        world.cluster.node(id).terminate(SOON).await;
-        world.cluster.node(id).run_with(program);
-        world.cluster.restart(id);
-        world.cluster.ready().await;
-        let status = world.cluster.api(id).status().await.unwrap();
+        env.cluster.node(id).terminate(WAIT_TIMEOUT).await;
+        env.cluster.node(id).set_program(program);
+        env.cluster.restart(id);
+        env.cluster.wait_until_ready().await;
+        let status = env.cluster.api(id).status().await.unwrap();
         assert!(
             status
                 .members
                 .iter()
-                .any(|member| node_of(member) == id && member.live == Some(true))
+                .any(|member| member_id(member) == id && member.live == Some(true))
         );
-        load.reaches(load.acknowledged() + 50, SOON).await;
+        load.wait_for_acknowledged(load.acknowledged_count() + 50, WAIT_TIMEOUT)
+            .await;
     }
 }

@@ -37,24 +37,28 @@ fn accepted_number_keeps_its_value() {
 fn converts_any_field_within_limits() {
     let samples = [r#"["2026-01-02T03:04:05.678+01:00",null]"#, r#"["0001-01-01"]"#];
 
-    Fuzzer::new(samples).memory(1024 * 1024, 200).run_text(|text| {
-        let element = ColumnType {
-            declared: String::new(),
-            kind: ColumnKind::Time(TimeType::new(TimeFormat::Zoned, 9)),
-            is_required: false,
-        };
-        if let Ok(json) = convert_to_json("evt_1", ColumnKind::List(Box::new(element)), text) {
-            assert!(serde_json::from_str::<&RawValue>(&json).is_ok(), "{json}");
-        }
-    });
+    Fuzzer::new(samples)
+        .with_memory_limit(1024 * 1024, 200)
+        .run_text(|text| {
+            let element = ColumnType {
+                declared: String::new(),
+                kind: ColumnKind::Time(TimeType::new(TimeFormat::Zoned, 9)),
+                is_required: false,
+            };
+            if let Ok(json) = convert_to_json("evt_1", ColumnKind::List(Box::new(element)), text) {
+                assert!(serde_json::from_str::<&RawValue>(&json).is_ok(), "{json}");
+            }
+        });
 }
 
 #[test]
 fn parses_any_column_type_within_limits() {
     let samples = ["numeric(10,2) unsigned", r"enum('a''b','\\')"];
 
-    Fuzzer::new(samples).memory(1024 * 1024, 100).run_text(|text| {
-        drop(NumericType::decimal(&split_type(text).1).convert("1e50"));
-        assert!(parse_enum_labels(text).len() <= text.len());
-    });
+    Fuzzer::new(samples)
+        .with_memory_limit(1024 * 1024, 100)
+        .run_text(|text| {
+            drop(NumericType::decimal(&split_type(text).1).convert("1e50"));
+            assert!(parse_enum_labels(text).len() <= text.len());
+        });
 }

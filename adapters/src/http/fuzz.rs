@@ -42,8 +42,8 @@ fn parses_any_malformed_response_in_limits() {
     ];
 
     Fuzzer::new(samples)
-        .bytes_max(16 * 1024)
-        .memory(64 * 1024, 100)
+        .with_bytes_max(16 * 1024)
+        .with_memory_limit(64 * 1024, 100)
         .run(|input| {
             if let Some(response) = lenient::parse_response(input) {
                 assert!(!response.status().is_informational() && input.ends_with(response.body()));
@@ -55,8 +55,8 @@ fn parses_any_malformed_response_in_limits() {
 fn redaction_removes_secret_without_growth() {
     let samples = [r#"sent Bearer 3f/0a9c1be7, {"a":"3f\/0a9c1be7","b":"\u0033f/0a9c1be7\ud83d\\"} 3f/0a9"#];
 
-    let fuzzer = Fuzzer::new(samples).cases(600).bytes_max(16 * 1024);
-    fuzzer.memory(64 * 1024, 48).run(|body| {
+    let fuzzer = Fuzzer::new(samples).with_cases(600).with_bytes_max(16 * 1024);
+    fuzzer.with_memory_limit(64 * 1024, 48).run(|body| {
         let kept = redact_body(b"Bearer 3f/0a9c1be7", body).unwrap();
         assert!(kept.len() <= body.len());
         assert_eq!(memmem::find(&kept, b"3f/0a9c1be7"), None);
@@ -71,9 +71,9 @@ fn redacts_any_secret_within_limits() {
     ];
 
     let fuzzer = Fuzzer::new(samples)
-        .cases(400)
-        .bytes_max(limits::CREDENTIAL_BYTES_MAX);
-    fuzzer.memory(64 * 1024, 100).run(|secret| {
+        .with_cases(400)
+        .with_bytes_max(limits::CREDENTIAL_BYTES_MAX);
+    fuzzer.with_memory_limit(64 * 1024, 100).run(|secret| {
         assert!(redact_body(secret, secret).is_none_or(|kept| kept.len() <= secret.len()));
     });
 }
@@ -108,9 +108,9 @@ fn compressed_body_excerpt_is_bounded() {
     let samples = [&short[..], &short[10..], &bomb[..]];
 
     let fuzzer = Fuzzer::new(samples)
-        .cases(400)
-        .bytes_max(limits::EXCERPT_FAILED_BYTES_MAX);
-    fuzzer.memory(512 * 1024, 1).run(|body| {
+        .with_cases(400)
+        .with_bytes_max(limits::EXCERPT_FAILED_BYTES_MAX);
+    fuzzer.with_memory_limit(512 * 1024, 1).run(|body| {
         for coding in ["gzip", "deflate"] {
             let headers = [(CONTENT_ENCODING, HeaderValue::from_static(coding))];
             let mut response = response(headers.into_iter().collect(), body);
@@ -128,10 +128,10 @@ fn accepted_url_has_host_and_no_password() {
         "nats://a:1, b,nats://[::1]:2/x?sslrootcert=system&y",
     ];
 
-    let fuzzer = Fuzzer::new(samples).tokens(["@", "u:p@", "#", "..", "0x7f", "xn--"]);
+    let fuzzer = Fuzzer::new(samples).with_tokens(["@", "u:p@", "#", "..", "0x7f", "xn--"]);
     fuzzer
-        .bytes_max(limits::SETTINGS_BYTES_MAX)
-        .memory(256 * 1024, 64)
+        .with_bytes_max(limits::SETTINGS_BYTES_MAX)
+        .with_memory_limit(256 * 1024, 64)
         .run_text(|text| {
             let http = endpoint::parse(text).inspect(|url| assert!(endpoint::to_uri(url).is_ok()));
             let servers = endpoint::parse_server_urls(text, &["nats"], 4222).unwrap_or_default();

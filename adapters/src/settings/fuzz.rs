@@ -1,7 +1,7 @@
 //! Fuzzes the settings and credentials of every destination type, and the lookup of fields in payloads.
 
 use bytes::Bytes;
-use pushrail_fuzzer::{Fuzzer, Random, json_within_strings};
+use pushrail_fuzzer::{FuzzRng, Fuzzer, json_nested_in_strings};
 use pushrail_model::limits;
 use serde_json::json;
 
@@ -11,7 +11,7 @@ use crate::samples::sample_event;
 
 #[test]
 fn validates_any_settings_within_limits() {
-    let deep = json_within_strings(200);
+    let deep = json_nested_in_strings(200);
     let samples = [
         r#"webhook {"url":"https://example.com","headers":{"a":"b"}}"#.to_owned(),
         r#"webhook {"retry_statuses":"404,300-399","signed_text":"{id}.{timestamp}.{body}"}"#.to_owned(),
@@ -19,7 +19,7 @@ fn validates_any_settings_within_limits() {
         format!(r#"webhook {{"url":{deep}}}"#),
         format!("webhook {}", json!({ "headers": format!(r#"{{"a":{deep}}}"#) })),
     ];
-    let generate = |random: &mut Random| {
+    let generate = |random: &mut FuzzRng| {
         let spec = random.pick(registry::all_adapters()).spec();
         let fields: Vec<_> = spec.settings.iter().chain(spec.credential).collect();
         let field = random.pick(&fields);
@@ -27,9 +27,9 @@ fn validates_any_settings_within_limits() {
     };
 
     let fuzzer = Fuzzer::new(samples)
-        .generator(generate)
-        .bytes_max(limits::SETTINGS_BYTES_MAX);
-    fuzzer.memory(1024 * 1024, 512).run_text(|text| {
+        .with_generator(generate)
+        .with_bytes_max(limits::SETTINGS_BYTES_MAX);
+    fuzzer.with_memory_limit(1024 * 1024, 512).run_text(|text| {
         let (kind, json) = text.split_once(' ').unwrap_or_default();
         drop(registry::move_url_credentials(kind, json, ""));
         if let (Some(adapter), Ok(parsed)) = (registry::find_adapter(kind), Settings::parse(json.as_bytes()))
@@ -52,12 +52,12 @@ fn validates_any_settings_within_limits() {
 fn searches_any_payload_within_limits() {
     let samples = [
         r#"{"customer":{"id":4711,"tags":["a"]}}"#.to_owned(),
-        json_within_strings(200),
+        json_nested_in_strings(200),
     ];
 
     Fuzzer::new(samples)
-        .cases(200)
-        .memory(1024 * 1024, 160)
+        .with_cases(200)
+        .with_memory_limit(1024 * 1024, 160)
         .run(|payload| {
             let mut event = sample_event("evt_1", b"");
             event.body = Bytes::copy_from_slice(payload);

@@ -133,7 +133,7 @@ mod tests {
         ];
         let bucket = Url::parse("https://store.example/bucket/").unwrap();
 
-        Fuzzer::new(samples).bytes_max(1024).run_text(|text| {
+        Fuzzer::new(samples).with_bytes_max(1024).run_text(|text| {
             let (tenant, template) = text.split_once(' ').unwrap_or(("acme", text));
             let (Ok(tenant), Ok(names)) = (
                 tenant.parse::<TenantId>(),

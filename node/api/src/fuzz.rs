@@ -5,7 +5,7 @@ use hyper::header::{HOST, HeaderValue, ORIGIN};
 use hyper::{HeaderMap, Uri};
 use prost::Message as _;
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage as _, Value};
-use pushrail_fuzzer::{Fuzzer, Random, json_within_strings, oracle};
+use pushrail_fuzzer::{FuzzRng, Fuzzer, json_nested_in_strings, without_memory_tracking};
 use pushrail_model::limits;
 use serde_json::{Map, Value as Json, json};
 use url::form_urlencoded;
@@ -18,7 +18,7 @@ use crate::{access, origin, v1};
 const MIB: usize = 1024 * 1024;
 
 /// Generates valid JSON for a protobuf message, with a random subset of the message's fields.
-fn random_message(descriptor: &MessageDescriptor, random: &mut Random) -> Json {
+fn random_message(descriptor: &MessageDescriptor, random: &mut FuzzRng) -> Json {
     match descriptor.full_name() {
         "google.protobuf.Timestamp" => return json!("2026-03-01T09:30:00.5+01:00"),
         "google.protobuf.Duration" => return json!("1.5s"),
@@ -35,7 +35,7 @@ fn random_message(descriptor: &MessageDescriptor, random: &mut Random) -> Json {
     Json::Object(members.collect())
 }
 
-fn random_field(field: &FieldDescriptor, random: &mut Random) -> Json {
+fn random_field(field: &FieldDescriptor, random: &mut FuzzRng) -> Json {
     let kind = field.kind();
     match kind.as_message().filter(|_| field.is_map()) {
         Some(entry) => json!({ "1": random_value(&entry.map_entry_value_field().kind(), random) }),
@@ -44,7 +44,7 @@ fn random_field(field: &FieldDescriptor, random: &mut Random) -> Json {
     }
 }
 
-fn random_value(kind: &Kind, random: &mut Random) -> Json {
+fn random_value(kind: &Kind, random: &mut FuzzRng) -> Json {
     if let Some(descriptor) = kind.as_message() {
         random_message(descriptor, random)
     } else if let Some(choice) = kind.as_enum() {
@@ -83,21 +83,21 @@ fn parses_any_path_and_query_within_limits() {
         "GET /v1/tenants/acme/destinations?labels[team]=pay&labels.tier=1&page_size=5",
         "GET /v1/tenants/a%2Eb/events?event_types=a&event_types=b&consistency.at_least=x",
     ];
-    let generate = |random: &mut Random| {
+    let generate = |random: &mut FuzzRng| {
         let (binding, mut query) = (random.pick(bindings()), Vec::new());
         append_query_parameters("", &random_message(&binding.input(), random), &mut query);
         let path = binding.path.replace(['{', '}'], "");
         format!("{} {path}?{}", binding.method, query.join("&")).into_bytes()
     };
 
-    let fuzzer = Fuzzer::new(samples).generator(generate).cases(2000);
-    fuzzer.memory(6 * MIB, 80).run_text(|line| {
+    let fuzzer = Fuzzer::new(samples).with_generator(generate).with_cases(2000);
+    fuzzer.with_memory_limit(6 * MIB, 80).run_text(|line| {
         let (method, target) = line.split_once(' ').unwrap_or(("GET", line));
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         if let Found::Method(binding, fields) = find(method, path) {
             let query: Vec<_> = form_urlencoded::parse(query.as_bytes()).into_owned().collect();
             if let Ok(request) = binding.request(Map::new(), &query, fields) {
-                oracle(|| drop(DynamicMessage::decode(binding.input(), request).unwrap()));
+                without_memory_tracking(|| drop(DynamicMessage::decode(binding.input(), request).unwrap()));
             }
         }
     });
@@ -108,22 +108,27 @@ fn json_parser_matches_serde_json() {
     let samples = [
         r#"{"a":[1,-2,3.5e1,true,null,{"":"\u00e9\n"}],"b":{},"b":18446744073709551615}"#.to_owned(),
         "[{},[]]".to_owned(),
-        json_within_strings(1),
-        json_within_strings(200),
+        json_nested_in_strings(1),
+        json_nested_in_strings(200),
     ];
 
-    Fuzzer::new(samples).cases(400).memory(MIB, 160).run(|input| {
-        let (parsed, length) = (
-            pushrail_model::json::parse(input),
-            pushrail_model::json::count_top_level_items(input),
-        );
-        if let Ok(Json::Array(array)) = &parsed {
-            assert_eq!(array.len(), length);
-        }
-        if !input.contains(&b'$') {
-            oracle(|| assert_eq!(parsed.ok(), serde_json::from_slice::<Json>(input).ok()));
-        }
-    });
+    Fuzzer::new(samples)
+        .with_cases(400)
+        .with_memory_limit(MIB, 160)
+        .run(|input| {
+            let (parsed, length) = (
+                pushrail_model::json::parse(input),
+                pushrail_model::json::count_top_level_items(input),
+            );
+            if let Ok(Json::Array(array)) = &parsed {
+                assert_eq!(array.len(), length);
+            }
+            if !input.contains(&b'$') {
+                without_memory_tracking(|| {
+                    assert_eq!(parsed.ok(), serde_json::from_slice::<Json>(input).ok())
+                });
+            }
+        });
 }
 
 #[test]
@@ -132,32 +137,36 @@ fn converts_any_body_within_limits() {
         r#"pushrail.v1.PublishBatchRequest {"events":[{},{"payload":{"base64":"AAE="},"attributes":{"a":"b"}}]}"#,
         r#"pushrail.v1.UpdateDestinationRequest {"settings":{"a":[{"b":1}]},"labels":null,"retry":null}"#,
     ];
-    let generate = |random: &mut Random| {
+    let generate = |random: &mut FuzzRng| {
         let input = random.pick(bindings()).input();
         format!("{} {}", input.full_name(), random_message(&input, random)).into_bytes()
     };
 
-    let fuzzer = Fuzzer::new(samples).generator(generate).cases(2000);
-    fuzzer.bytes_max(32 * 1024).memory(MIB, 200).run_text(|line| {
-        let (name, body) = line.split_once(' ').unwrap_or_default();
-        if let (Some(input), Ok(body)) = (crate::json::descriptor(name), pushrail_model::json::parse(body))
-            && let Ok(message) = read::message(&input, &body)
-        {
-            DynamicMessage::decode(input, message.encode_to_vec().as_slice()).unwrap();
-        }
-    });
+    let fuzzer = Fuzzer::new(samples).with_generator(generate).with_cases(2000);
+    fuzzer
+        .with_bytes_max(32 * 1024)
+        .with_memory_limit(MIB, 200)
+        .run_text(|line| {
+            let (name, body) = line.split_once(' ').unwrap_or_default();
+            if let (Some(input), Ok(body)) =
+                (crate::json::descriptor(name), pushrail_model::json::parse(body))
+                && let Ok(message) = read::message(&input, &body)
+            {
+                DynamicMessage::decode(input, message.encode_to_vec().as_slice()).unwrap();
+            }
+        });
 }
 
 #[test]
 fn renders_any_stored_settings_within_limits() {
     let samples = [
         r#"{"url":"x","headers":{"a":["b"]}}"#.to_owned(),
-        json_within_strings(200),
+        json_nested_in_strings(200),
     ];
 
     Fuzzer::new(samples)
-        .cases(200)
-        .memory(MIB, 160)
+        .with_cases(200)
+        .with_memory_limit(MIB, 160)
         .run_text(|settings| {
             let destination = v1::Destination {
                 settings: settings.to_owned(),
@@ -222,13 +231,13 @@ fn has_misframed_map(descriptor: &prost_reflect::MessageDescriptor, mut message:
 #[test]
 fn tenant_scan_finds_all_decoded_tenants() {
     // Each input is one byte that selects the method, followed by an encoded request for that method.
-    let encoded = |index: usize, random: &mut Random| {
+    let encoded = |index: usize, random: &mut FuzzRng| {
         let input = bindings()[index].input();
         read::message(&input, &random_message(&input, random))
             .unwrap()
             .encode_to_vec()
     };
-    let generate = |random: &mut Random| {
+    let generate = |random: &mut FuzzRng| {
         let index = random.below(bindings().len());
         // Concatenate two requests. Protobuf merges them into one, in which fields can occur twice.
         let (first, second) = (encoded(index, random), encoded(index, random));
@@ -246,29 +255,32 @@ fn tenant_scan_finds_all_decoded_tenants() {
         sample("Publish", b"\n\x06\n\x04acme\x7b\n\x01x\x7c\n\x03\n\x01y"),
     ];
 
-    let fuzzer = Fuzzer::new(samples).generator(generate).cases(2000);
-    fuzzer.bytes_max(32 * 1024).memory(64 * 1024, 16).run(|input| {
-        let Some((index, request)) = input.split_first() else {
-            return;
-        };
-        let binding = &bindings()[usize::from(*index) % bindings().len()];
-        let found = access::method(&binding.grpc_path).unwrap().tenants(request);
-        oracle(|| {
-            if let Ok(decoded) = DynamicMessage::decode(binding.input(), request)
-                && !has_misframed_map(&binding.input(), request)
-            {
-                let found = found
-                    .as_ref()
-                    .expect("the tenant scan must accept every request that decodes");
-                for tenant in decoded_tenants(&decoded) {
-                    assert!(
-                        found.contains(&tenant),
-                        "the tenant scan found {found:?}, but missed {tenant:?}"
-                    );
+    let fuzzer = Fuzzer::new(samples).with_generator(generate).with_cases(2000);
+    fuzzer
+        .with_bytes_max(32 * 1024)
+        .with_memory_limit(64 * 1024, 16)
+        .run(|input| {
+            let Some((index, request)) = input.split_first() else {
+                return;
+            };
+            let binding = &bindings()[usize::from(*index) % bindings().len()];
+            let found = access::method(&binding.grpc_path).unwrap().tenants(request);
+            without_memory_tracking(|| {
+                if let Ok(decoded) = DynamicMessage::decode(binding.input(), request)
+                    && !has_misframed_map(&binding.input(), request)
+                {
+                    let found = found
+                        .as_ref()
+                        .expect("the tenant scan must accept every request that decodes");
+                    for tenant in decoded_tenants(&decoded) {
+                        assert!(
+                            found.contains(&tenant),
+                            "the tenant scan found {found:?}, but missed {tenant:?}"
+                        );
+                    }
                 }
-            }
+            });
         });
-    });
 }
 
 #[test]
@@ -283,12 +295,14 @@ fn parses_any_event_lines_within_limits() {
         key: Some("key"),
     };
 
-    Fuzzer::new(samples).memory(64 * 1024, 80).run_text(|text| {
-        if let Ok(batch) = event_lines::read(text, defaults) {
-            assert!(batch.events.is_sorted_by(|item, next| item.number < next.number));
-            assert!(batch.events.last().unwrap().line <= text.lines().count());
-        }
-    });
+    Fuzzer::new(samples)
+        .with_memory_limit(64 * 1024, 80)
+        .run_text(|text| {
+            if let Ok(batch) = event_lines::read(text, defaults) {
+                assert!(batch.events.is_sorted_by(|item, next| item.number < next.number));
+                assert!(batch.events.last().unwrap().line <= text.lines().count());
+            }
+        });
 }
 
 #[test]
@@ -299,8 +313,8 @@ fn checks_any_host_and_origin_within_limits() {
     ];
 
     Fuzzer::new(samples)
-        .cases(500)
-        .memory(128 * 1024, 6)
+        .with_cases(500)
+        .with_memory_limit(128 * 1024, 6)
         .run_text(|text| {
             let (host, origin) = text.split_once(' ').unwrap_or((text, text));
             let headers = [(HOST, host), (ORIGIN, origin)].into_iter();

@@ -193,10 +193,13 @@ mod tests {
         let fuzzer =
             pushrail_fuzzer::Fuzzer::new([batch.clone(), batch.repeat(1000), b"\n\0".repeat(30_000)]);
 
-        fuzzer.cases(300).memory(2 * 1024 * 1024, 32).run(|message| {
-            if check_message(&descriptor, message).is_ok() {
-                drop(PublishBatchRequest::decode(message));
-            }
-        });
+        fuzzer
+            .with_cases(300)
+            .with_memory_limit(2 * 1024 * 1024, 32)
+            .run(|message| {
+                if check_message(&descriptor, message).is_ok() {
+                    drop(PublishBatchRequest::decode(message));
+                }
+            });
     }
 }

@@ -232,11 +232,13 @@ mod tests {
 
     #[test]
     fn fuzz_frame_needs_exactly_one_message() {
-        Fuzzer::new([b"\0\0\0\0\x06\n\x04acme"]).cases(500).run(|input| {
-            if let Ok(message) = parse_grpc_frame(&Bytes::copy_from_slice(input)) {
-                let length = u32::try_from(message.len()).unwrap().to_be_bytes();
-                assert_eq!([&[0], &length[..], message].concat(), input);
-            }
-        });
+        Fuzzer::new([b"\0\0\0\0\x06\n\x04acme"])
+            .with_cases(500)
+            .run(|input| {
+                if let Ok(message) = parse_grpc_frame(&Bytes::copy_from_slice(input)) {
+                    let length = u32::try_from(message.len()).unwrap().to_be_bytes();
+                    assert_eq!([&[0], &length[..], message].concat(), input);
+                }
+            });
     }
 }

@@ -139,6 +139,9 @@ mod tests {
 
         eprintln!("tracing that is off takes {fastest:?} for each event");
         assert!(fastest < Duration::from_micros(10), "{fastest:?}");
-        Fuzzer::new(["x"]).cases(0).memory(0, 0).run(|_| event());
+        Fuzzer::new(["x"])
+            .with_cases(0)
+            .with_memory_limit(0, 0)
+            .run(|_| event());
     }
 }

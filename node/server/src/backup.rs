@@ -228,7 +228,7 @@ mod tests {
             "files": [{"name": "CURRENT", "bytes": 16, "checksum": "0f"}]}"#;
         assert!(Manifest::parse(sample.as_bytes(), MANIFEST).is_ok());
 
-        Fuzzer::new([sample]).tokens(["../", "/", ".."]).run(|text| {
+        Fuzzer::new([sample]).with_tokens(["../", "/", ".."]).run(|text| {
             for file in Manifest::parse(text, MANIFEST)
                 .iter()
                 .flat_map(|manifest| &manifest.files)

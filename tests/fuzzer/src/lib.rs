@@ -19,7 +19,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::mutate::Mutator;
+use crate::mutate::InputMutator;
 
 /// The stack of a tokio worker.
 const STACK_BYTES: usize = 2 * 1024 * 1024;
@@ -33,14 +33,14 @@ const SHOWN_BYTES_MAX: usize = 600;
 
 /// A property test of one parser.
 pub struct Fuzzer<'a> {
-    mutator: Mutator,
-    generator: Option<Generator<'a>>,
+    mutator: InputMutator,
+    generator: Option<InputGenerator<'a>>,
     cases: u64,
     memory_base: usize,
     memory_per_byte: usize,
 }
 
-type Generator<'a> = Box<dyn Fn(&mut Random) -> Vec<u8> + 'a>;
+type InputGenerator<'a> = Box<dyn Fn(&mut FuzzRng) -> Vec<u8> + 'a>;
 
 impl<'a> Fuzzer<'a> {
     /// Creates a fuzzer that mutates these valid inputs. By default, it runs 1,000 cases of up to 64 KiB, and each case
@@ -48,7 +48,7 @@ impl<'a> Fuzzer<'a> {
     pub fn new(samples: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Self {
         let samples = samples.into_iter().map(|sample| sample.as_ref().to_vec());
         Self {
-            mutator: Mutator::new(samples.collect(), 64 * 1024),
+            mutator: InputMutator::new(samples.collect(), 64 * 1024),
             generator: None,
             cases: 1000,
             memory_base: 64 * 1024,
@@ -58,7 +58,7 @@ impl<'a> Fuzzer<'a> {
 
     /// Adds tokens that are meaningful to the parser but do not occur in any sample.
     #[must_use]
-    pub fn tokens(mut self, tokens: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Self {
+    pub fn with_tokens(mut self, tokens: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Self {
         let tokens = tokens.into_iter().map(|token| token.as_ref().to_vec());
         self.mutator.tokens.extend(tokens);
         self
@@ -66,21 +66,21 @@ impl<'a> Fuzzer<'a> {
 
     /// Adds a generator of structured input. Half of the cases start from the generator's output.
     #[must_use]
-    pub fn generator(mut self, generator: impl Fn(&mut Random) -> Vec<u8> + 'a) -> Self {
+    pub fn with_generator(mut self, generator: impl Fn(&mut FuzzRng) -> Vec<u8> + 'a) -> Self {
         self.generator = Some(Box::new(generator));
         self
     }
 
     /// Sets the number of cases.
     #[must_use]
-    pub fn cases(mut self, cases: u64) -> Self {
+    pub fn with_cases(mut self, cases: u64) -> Self {
         self.cases = cases;
         self
     }
 
     /// Sets the size of the largest input.
     #[must_use]
-    pub fn bytes_max(mut self, bytes: usize) -> Self {
+    pub fn with_bytes_max(mut self, bytes: usize) -> Self {
         self.mutator.bytes_max = bytes;
         self
     }
@@ -88,23 +88,27 @@ impl<'a> Fuzzer<'a> {
     /// Sets the most heap memory that a case may hold at one time: `base` bytes, plus `per_byte` for each byte of
     /// input. While a buffer grows, both its old and its new capacity are counted.
     #[must_use]
-    pub fn memory(mut self, base: usize, per_byte: usize) -> Self {
+    pub fn with_memory_limit(mut self, base: usize, per_byte: usize) -> Self {
         (self.memory_base, self.memory_per_byte) = (base, per_byte);
         self
     }
 
     /// Runs `parse` on each sample and each case, and panics at the first failure.
     pub fn run(&self, parse: impl Fn(&[u8]) + Sync) {
-        self.run_on(|input| input, |input: &Vec<u8>| parse(input));
+        self.run_with_conversion(|input| input, |input: &Vec<u8>| parse(input));
     }
 
     /// Like [`Self::run`], for a parser of strings. Invalid UTF-8 becomes U+FFFD.
     pub fn run_text(&self, parse: impl Fn(&str) + Sync) {
         let text = |input: Vec<u8>| String::from_utf8_lossy(&input).into_owned();
-        self.run_on(text, |input: &String| parse(input));
+        self.run_with_conversion(text, |input: &String| parse(input));
     }
 
-    fn run_on<T: AsRef<[u8]> + Sync>(&self, convert: impl Fn(Vec<u8>) -> T, parse: impl Fn(&T) + Sync) {
+    fn run_with_conversion<T: AsRef<[u8]> + Sync>(
+        &self,
+        convert: impl Fn(Vec<u8>) -> T,
+        parse: impl Fn(&T) + Sync,
+    ) {
         let first = std::env::var("FUZZ_SEED").map_or(0, |seed| seed.parse().expect("FUZZ_SEED is a number"));
         // Print the first seed before any case runs. Most failures show their seed in the thread's name, but a failed
         // allocation aborts the process without printing that name.
@@ -112,13 +116,13 @@ impl<'a> Fuzzer<'a> {
         let samples = self.mutator.samples.iter();
         let samples = samples.map(|sample| ("a sample".to_owned(), sample.clone()));
         let seeds = (0..self.cases).map(|case| case.wrapping_add(first));
-        let cases = seeds.map(|seed| (format!("FUZZ_SEED={seed}"), self.input(seed)));
+        let cases = seeds.map(|seed| (format!("FUZZ_SEED={seed}"), self.generate_input(seed)));
         for (origin, input) in samples.chain(cases) {
             let input = convert(input);
             let bytes = input.as_ref();
             let shown = bytes[..bytes.len().min(SHOWN_BYTES_MAX)].escape_ascii();
             let name = format!("{origin}, {} bytes: {shown}", bytes.len());
-            let excess = || self.excess(bytes.len(), measure(&name, || parse(&input)));
+            let excess = || self.exceeded_limit(bytes.len(), measure_case(&name, || parse(&input)));
             // Fail only if a second run also exceeds a limit. The first run may have initialised statics, or its CPU
             // time may have included interrupts.
             if let Some(excess) = excess().and_then(|_| excess()) {
@@ -127,8 +131,8 @@ impl<'a> Fuzzer<'a> {
         }
     }
 
-    fn input(&self, seed: u64) -> Vec<u8> {
-        let random = &mut Random(StdRng::seed_from_u64(seed));
+    fn generate_input(&self, seed: u64) -> Vec<u8> {
+        let random = &mut FuzzRng(StdRng::seed_from_u64(seed));
         let start = match &self.generator {
             Some(generate) if random.one_in(2) => generate(random),
             _ if random.one_in(8) => self.mutator.generate(random),
@@ -137,7 +141,7 @@ impl<'a> Fuzzer<'a> {
         self.mutator.mutate(start, random)
     }
 
-    fn excess(&self, input_bytes: usize, (time, memory): (Duration, u64)) -> Option<String> {
+    fn exceeded_limit(&self, input_bytes: usize, (time, memory): (Duration, u64)) -> Option<String> {
         let time_max = TIME_BASE + TIME_PER_BYTE * u32::try_from(input_bytes).unwrap_or(u32::MAX);
         let memory_max = (self.memory_base + self.memory_per_byte * input_bytes) as u64;
         if memory > memory_max {
@@ -148,9 +152,9 @@ impl<'a> Fuzzer<'a> {
 }
 
 /// The random numbers of one case.
-pub struct Random(StdRng);
+pub struct FuzzRng(StdRng);
 
-impl Random {
+impl FuzzRng {
     /// Returns a random number below `end`. `end` must not be 0.
     pub fn below(&mut self, end: usize) -> usize {
         self.0.random_range(0..end)
@@ -168,13 +172,13 @@ impl Random {
 }
 
 /// Runs code that checks the parser's result, without counting that code's memory towards the case's limit.
-pub fn oracle(check: impl FnOnce()) {
+pub fn without_memory_tracking(check: impl FnOnce()) {
     allocation_counter::opt_out(check);
 }
 
 /// Returns JSON that `serde_json::Value` reads as `100 * rounds` nested arrays. `Value` parses a string under one of
 /// `serde_json`'s reserved keys as a separate document, and so bypasses its own depth limit.
-pub fn json_within_strings(rounds: usize) -> String {
+pub fn json_nested_in_strings(rounds: usize) -> String {
     (0..rounds).fold("0".to_owned(), |inner, _| {
         let inner = inner.replace('\\', r"\u005c").replace('"', r"\u0022");
         let (open, close) = ("[".repeat(100), "]".repeat(100));
@@ -184,7 +188,7 @@ pub fn json_within_strings(rounds: usize) -> String {
 
 /// Runs a case, and returns its CPU time and peak memory. The case runs on a thread called `name`, so that the message
 /// of a panic or a stack overflow identifies the case.
-fn measure(name: &str, case: impl FnOnce() + Send) -> (Duration, u64) {
+fn measure_case(name: &str, case: impl FnOnce() + Send) -> (Duration, u64) {
     let (sender, receiver) = mpsc::channel();
     let measured = move || {
         let start = cpu_time(ClockId::ThreadCPUTime);
@@ -226,23 +230,23 @@ mod fuzz_tests {
 
     use super::*;
 
-    fn failure(sample: &[u8], parse: impl Fn(&[u8]) + Sync) -> String {
-        let fuzzer = Fuzzer::new([sample]).cases(100_000);
+    fn failure_message(sample: &[u8], parse: impl Fn(&[u8]) + Sync) -> String {
+        let fuzzer = Fuzzer::new([sample]).with_cases(100_000);
         let failure = catch_unwind(AssertUnwindSafe(|| fuzzer.run(parse))).expect_err("a case fails");
         *failure.downcast::<String>().expect("the failure has a message")
     }
 
     #[test]
-    fn a_panic_is_reported_with_its_seed_and_input() {
-        let failure = failure(b"a=1", |input| assert_ne!(input, b"a="));
+    fn panic_report_includes_seed_and_input() {
+        let failure = failure_message(b"a=1", |input| assert_ne!(input, b"a="));
 
         assert!(failure.starts_with("panicked; FUZZ_SEED="), "{failure}");
         assert!(failure.ends_with(", 2 bytes: a="), "{failure}");
     }
 
     #[test]
-    fn a_parser_that_trusts_a_length_prefix_fails() {
-        let failure = failure(b"\0\0\0\x02ab", |input| {
+    fn detects_parser_trusting_length_prefix() {
+        let failure = failure_message(b"\0\0\0\x02ab", |input| {
             let length = input
                 .first_chunk()
                 .map_or(0, |length| u32::from_be_bytes(*length));
@@ -253,8 +257,8 @@ mod fuzz_tests {
     }
 
     #[test]
-    fn a_parser_that_is_slow_on_deep_nesting_fails() {
-        let failure = failure(b"[]", |input| {
+    fn detects_slow_parsing_of_deep_nesting() {
+        let failure = failure_message(b"[]", |input| {
             let is_deep = input.starts_with(&[b'['; 400]) && input.ends_with(&[b']'; 400]);
             while is_deep && input.len() < 5000 && cpu_time(ClockId::ThreadCPUTime) < 2 * TIME_BASE {}
         });
@@ -263,10 +267,12 @@ mod fuzz_tests {
     }
 
     #[test]
-    fn a_seed_always_gives_the_same_input() {
+    fn same_seed_generates_same_input() {
         let inputs = || {
             let fuzzer = Fuzzer::new(["a=1&b=[2]"]);
-            (0..100).map(|seed| fuzzer.input(seed)).collect::<Vec<_>>()
+            (0..100)
+                .map(|seed| fuzzer.generate_input(seed))
+                .collect::<Vec<_>>()
         };
 
         assert_eq!(inputs(), inputs());

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use crate::Random;
+use crate::FuzzRng;
 
 /// Numbers at and just beyond the limits of the integer types.
 const DECIMALS: &str = "0 -1 255 65536 2147483647 -2147483648 4294967295 4294967296 9223372036854775807 \
@@ -28,13 +28,13 @@ const TOKENS: [&str; 12] = [
 ];
 
 /// Holds the samples and tokens from which inputs are generated.
-pub(crate) struct Mutator {
+pub(crate) struct InputMutator {
     pub(crate) samples: Vec<Vec<u8>>,
     pub(crate) tokens: Vec<Vec<u8>>,
     pub(crate) bytes_max: usize,
 }
 
-impl Mutator {
+impl InputMutator {
     /// Uses the words and the punctuation of the samples as tokens.
     pub(crate) fn new(samples: Vec<Vec<u8>>, bytes_max: usize) -> Self {
         let words = samples.iter().flat_map(|sample| sample.chunk_by(is_same_token));
@@ -49,30 +49,30 @@ impl Mutator {
     }
 
     /// Returns a sequence of tokens.
-    pub(crate) fn generate(&self, random: &mut Random) -> Vec<u8> {
+    pub(crate) fn generate(&self, random: &mut FuzzRng) -> Vec<u8> {
         let tokens = 0..random.below(40);
         tokens.flat_map(|_| random.pick(&self.tokens).clone()).collect()
     }
 
     /// Applies a few small changes to the input. Only one input in eight is also enlarged, because long inputs take
     /// most of the test time.
-    pub(crate) fn mutate(&self, mut input: Vec<u8>, random: &mut Random) -> Vec<u8> {
+    pub(crate) fn mutate(&self, mut input: Vec<u8>, random: &mut FuzzRng) -> Vec<u8> {
         let grows = random.one_in(8);
         for _ in 0..random.below(if grows { 2 } else { 4 }) {
-            self.change(&mut input, random);
+            self.apply_small_mutation(&mut input, random);
         }
         if grows {
-            self.grow(&mut input, random);
+            self.grow_input(&mut input, random);
             if random.one_in(3) {
-                self.change(&mut input, random);
+                self.apply_small_mutation(&mut input, random);
             }
         }
         input.truncate(self.bytes_max);
         input
     }
 
-    fn change(&self, input: &mut Vec<u8>, random: &mut Random) {
-        let part = part(input, random);
+    fn apply_small_mutation(&self, input: &mut Vec<u8>, random: &mut FuzzRng) {
+        let part = random_token_range(input, random);
         let at = random.below(input.len() + 1);
         let bytes = |count: usize| at..input.len().min(at + count);
         let (range, new) = match random.below(9) {
@@ -108,18 +108,18 @@ impl Mutator {
         input.splice(range, new);
     }
 
-    fn grow(&self, input: &mut Vec<u8>, random: &mut Random) {
+    fn grow_input(&self, input: &mut Vec<u8>, random: &mut FuzzRng) {
         let room = self.bytes_max.saturating_sub(input.len()) >> random.pick(&[0, 0, 2, 4, 6]);
         let first = match random.one_in(4) {
-            true => element(input, random),
-            false => part(input, random),
+            true => random_element_range(input, random),
+            false => random_token_range(input, random),
         };
         let unit = input[first.clone()].to_vec();
         let times = |bytes: usize| room / bytes.max(1);
         let repeated = match random.below(5) {
             // Create deep nesting: repeat an opening part, and repeat a later closing part equally often.
             0 => {
-                let second = part(&input[first.end..], random);
+                let second = random_token_range(&input[first.end..], random);
                 let at = first.end + second.start;
                 let closing = input[at..at + second.len()].to_vec();
                 let times = times(unit.len() + closing.len());
@@ -148,7 +148,7 @@ fn is_same_token(left: &u8, right: &u8) -> bool {
 }
 
 /// Returns the range of a few whole tokens.
-fn part(input: &[u8], random: &mut Random) -> Range<usize> {
+fn random_token_range(input: &[u8], random: &mut FuzzRng) -> Range<usize> {
     let is_inside = |at: usize| at > 0 && at < input.len() && is_same_token(&input[at - 1], &input[at]);
     let boundary = |from: usize| {
         (from..input.len())
@@ -161,7 +161,7 @@ fn part(input: &[u8], random: &mut Random) -> Range<usize> {
 }
 
 /// Returns the range of what is probably one element of a list, with its separator.
-fn element(input: &[u8], random: &mut Random) -> Range<usize> {
+fn random_element_range(input: &[u8], random: &mut FuzzRng) -> Range<usize> {
     let separators: Vec<usize> = (0..input.len())
         .filter(|at| b",;&\n".contains(&input[*at]))
         .collect();

@@ -3,17 +3,17 @@
 use std::net::SocketAddr;
 use std::process::Command;
 
-use harness::behaviour::Behaviour;
 use harness::eventually::eventually;
 use harness::http;
-use harness::receiver::Receiver;
+use harness::receiver::WebhookReceiver;
+use harness::response_script::ResponseScript;
 use serde_json::{Value, json};
 
-use crate::world::SOON;
+use crate::test_env::WAIT_TIMEOUT;
 
 /// Verifies an RS256 signature with Python's integers, which share no code with Pushrail. Prints the claims and `kid`,
 /// or `null` if no published key has signed the token.
-const VERIFY: &str = r#"
+const VERIFY_SCRIPT: &str = r#"
 import base64, hashlib, json, sys
 decode = lambda text: base64.urlsafe_b64decode(text + "==")
 number = lambda text: int.from_bytes(decode(text), "big")
@@ -28,8 +28,8 @@ print(json.dumps({**json.loads(decode(claims)), "kid": kid} if is_valid else Non
 
 /// Returns the settings of a keyless `s3` destination whose STS is the receiver. The receiver responds with 503, so
 /// every request needs a new token.
-pub(super) fn keyless_settings(receiver: &Receiver) -> Value {
-    receiver.script("/", Behaviour::always(503));
+pub(super) fn keyless_settings(receiver: &WebhookReceiver) -> Value {
+    receiver.set_script("/", ResponseScript::always(503));
     json!({
         "bucket": "events", "region": "eu-central-1", "endpoint": receiver.url(""),
         "batch": { "events": 1 },
@@ -38,10 +38,10 @@ pub(super) fn keyless_settings(receiver: &Receiver) -> Value {
 }
 
 /// Forgets earlier requests, and returns the next token that the receiver gets after `cause` has run.
-pub(super) async fn token_after(receiver: &Receiver, cause: impl AsyncFnOnce()) -> String {
-    receiver.forget();
+pub(super) async fn capture_token_after(receiver: &WebhookReceiver, cause: impl AsyncFnOnce()) -> String {
+    receiver.clear_requests();
     cause().await;
-    eventually("a token arrives", SOON, || async {
+    eventually("a token arrives", WAIT_TIMEOUT, || async {
         let request = receiver.requests_to("/").pop().ok_or("no request")?;
         let form = String::from_utf8(request.body.to_vec()).unwrap();
         let token = form
@@ -53,8 +53,8 @@ pub(super) async fn token_after(receiver: &Receiver, cause: impl AsyncFnOnce()) 
 }
 
 /// Returns the keys that a node publishes.
-pub(super) async fn published(node: SocketAddr) -> Value {
-    eventually("the keys are served", SOON, || async {
+pub(super) async fn fetch_published_keys(node: SocketAddr) -> Value {
+    eventually("the keys are served", WAIT_TIMEOUT, || async {
         match http::get(node, "/.well-known/jwks.json").await? {
             (200, keys) => Ok(serde_json::from_str::<Value>(&keys).unwrap()),
             (_, problem) => Err(problem),
@@ -64,10 +64,10 @@ pub(super) async fn published(node: SocketAddr) -> Value {
 }
 
 /// Returns the token's claims and `kid`, or null unless one of the node's published keys has signed it.
-pub(super) async fn verified(node: SocketAddr, token: &str) -> Value {
-    let keys = published(node).await.to_string();
+pub(super) async fn verify_token(node: SocketAddr, token: &str) -> Value {
+    let keys = fetch_published_keys(node).await.to_string();
     let output = Command::new("python3")
-        .args(["-c", VERIFY, token, &keys])
+        .args(["-c", VERIFY_SCRIPT, token, &keys])
         .output()
         .unwrap();
     assert!(output.status.success(), "{output:?}");

@@ -23,8 +23,8 @@ fn parses_any_response_within_limits() {
     let now = Timestamp(1_700_000_000_000_000);
 
     Fuzzer::new(samples)
-        .bytes_max(RESPONSE_BYTES_MAX)
-        .memory(64 * 1024, 48)
+        .with_bytes_max(RESPONSE_BYTES_MAX)
+        .with_memory_limit(64 * 1024, 48)
         .run(|body| {
             let response = HttpResponse {
                 status: StatusCode::BAD_REQUEST,

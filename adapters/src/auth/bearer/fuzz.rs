@@ -15,8 +15,8 @@ fn parses_any_token_response_within_limits() {
         r#"{"error":{"code":403,"message":"Permission denied.","status":"PERMISSION_DENIED"}}"#,
     ];
 
-    let fuzzer = Fuzzer::new(samples).bytes_max(RESPONSE_BYTES_MAX);
-    fuzzer.memory(64 * 1024, 256).run(|body| {
+    let fuzzer = Fuzzer::new(samples).with_bytes_max(RESPONSE_BYTES_MAX);
+    fuzzer.with_memory_limit(64 * 1024, 256).run(|body| {
         let response = HttpResponse {
             status: StatusCode::OK,
             version: Version::HTTP_11,

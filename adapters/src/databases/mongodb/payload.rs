@@ -104,7 +104,7 @@ fn parse_exact_double(literal: &str) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use mongodb::bson::bson;
-    use pushrail_fuzzer::{Fuzzer, json_within_strings};
+    use pushrail_fuzzer::{Fuzzer, json_nested_in_strings};
 
     use super::*;
 
@@ -168,12 +168,12 @@ mod tests {
     fn fuzz_converts_any_payload_within_limits() {
         let samples = [
             r#"{"a":[1,-2.5e3,"x\n",null],"b":{"c":99999999999999999999}}"#.to_owned(),
-            json_within_strings(200),
+            json_nested_in_strings(200),
         ];
 
         Fuzzer::new(samples)
-            .cases(200)
-            .memory(1024 * 1024, 400)
+            .with_cases(200)
+            .with_memory_limit(1024 * 1024, 400)
             .run_text(|text| drop(to_bson(text)));
     }
 }

@@ -212,10 +212,10 @@ fn fuzz_driver_gets_only_allowed_options() {
         ";",
     ];
 
-    let fuzzer = pushrail_fuzzer::Fuzzer::new(samples).tokens(tokens);
+    let fuzzer = pushrail_fuzzer::Fuzzer::new(samples).with_tokens(tokens);
     fuzzer
-        .bytes_max(16 * 1024)
-        .memory(128 * 1024, 64)
+        .with_bytes_max(16 * 1024)
+        .with_memory_limit(128 * 1024, 64)
         .run_text(|text| {
             let mut parts = text.split(' ').map(str::to_owned);
             let Ok(mut server) = MongoServerConfig::parse(&parts.next().unwrap()) else {

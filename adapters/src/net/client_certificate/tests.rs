@@ -234,10 +234,10 @@ fn fuzz_parses_any_pem_within_limits() {
         "\\n",
     ];
 
-    let fuzzer = Fuzzer::new([COMBINED]).tokens(tokens);
+    let fuzzer = Fuzzer::new([COMBINED]).with_tokens(tokens);
     fuzzer
-        .bytes_max(16 * 1024)
-        .memory(128 * 1024, 64)
+        .with_bytes_max(16 * 1024)
+        .with_memory_limit(128 * 1024, 64)
         .run_text(|text| {
             if let Ok(certificate) = ClientCertificate::new(text, text) {
                 assert!((1..=CHAIN_MAX).contains(&certificate.certified.cert.len()));
@@ -252,8 +252,8 @@ fn fuzz_parses_any_certificate_within_limits() {
         .remove(0)
         .to_vec();
 
-    let fuzzer = Fuzzer::new([sample]).bytes_max(8 * 1024);
-    fuzzer.memory(128 * 1024, 256).run(|der| {
+    let fuzzer = Fuzzer::new([sample]).with_bytes_max(8 * 1024);
+    fuzzer.with_memory_limit(128 * 1024, 256).run(|der| {
         let text = pem::encode_section("CERTIFICATE", der);
         let credential = json!({ "client_certificate": text }).to_string();
         assert_eq!(

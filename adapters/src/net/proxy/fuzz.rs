@@ -11,8 +11,8 @@ fn reads_response_only_to_first_empty_line() {
     let sample = "HTTP/1.1 200 Connection established\r\nvia: proxy\r\n\r\nINFO {}\r\n\r\n";
 
     Fuzzer::new([sample])
-        .cases(400)
-        .memory(4 * HEAD_BYTES_MAX, 0)
+        .with_cases(400)
+        .with_memory_limit(4 * HEAD_BYTES_MAX, 0)
         .run(|input| {
             let mut rest = input;
             let head = read_response_head(&mut rest).now_or_never().unwrap().ok();

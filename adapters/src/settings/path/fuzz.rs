@@ -1,6 +1,6 @@
 //! Fuzzes the parser of paths, and the search for fields in payloads.
 
-use pushrail_fuzzer::{Fuzzer, json_within_strings};
+use pushrail_fuzzer::{Fuzzer, json_nested_in_strings};
 use pushrail_model::json;
 
 use super::*;
@@ -19,15 +19,15 @@ fn parses_any_path_within_limits() {
 fn path_lookup_matches_json_pointer() {
     let samples = [
         r#"{"a":{"b":[1.5,{"c":"x\n"}],"d":true},"e":null}"#.to_owned(),
-        json_within_strings(200),
+        json_nested_in_strings(200),
     ];
     let pointers = ["/a", "/a/b/0", "/a/b/1/c", "/a/d", "/e"];
     let paths =
         pointers.map(|pointer| PayloadPath::parse(&format!("payload{}", pointer.replace('/', "."))).unwrap());
 
     Fuzzer::new(samples)
-        .cases(200)
-        .memory(1024 * 1024, 400)
+        .with_cases(200)
+        .with_memory_limit(1024 * 1024, 400)
         .run(|payload| {
             let found = find_all(payload, paths.iter().map(Some));
             let Ok(document) = json::parse(payload) else {

@@ -13,8 +13,8 @@ fn parses_any_connection_string_within_limits() {
         "https://acme.example/events?sp=c&sig=a%2Bb",
     ];
 
-    let fuzzer = Fuzzer::new(samples).bytes_max(limits::CREDENTIAL_BYTES_MAX);
-    fuzzer.memory(128 * 1024, 32).run_text(|text| {
+    let fuzzer = Fuzzer::new(samples).with_bytes_max(limits::CREDENTIAL_BYTES_MAX);
+    fuzzer.with_memory_limit(128 * 1024, 32).run_text(|text| {
         let Ok(account) = StorageAccount::parse(text) else {
             return;
         };

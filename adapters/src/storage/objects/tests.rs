@@ -228,8 +228,8 @@ fn any_payload_round_trips_through_parquet() {
     let samples = ["{\"a\": \"ä 語\"}\r\n".as_bytes(), b"\xff\x00PAR1"];
 
     Fuzzer::new(samples)
-        .cases(200)
-        .memory(4 * 1024 * 1024, 32)
+        .with_cases(200)
+        .with_memory_limit(4 * 1024 * 1024, 32)
         .run(|payload| {
             let mut event = sample_event("evt_1", b"");
             event.body = Bytes::copy_from_slice(payload);

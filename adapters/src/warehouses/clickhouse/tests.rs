@@ -128,7 +128,7 @@ fn parses_any_table_description_within_limits() {
     )];
     let kind = test_api(default_columns());
 
-    Fuzzer::new(samples).memory(64 * 1024, 16).run(|body| {
+    Fuzzer::new(samples).with_memory_limit(64 * 1024, 16).run(|body| {
         kind.error_code(&response(200, body));
         let row = RowLayout::from_description(&kind.columns, body)
             .encode_row(&kind.columns, &sample_event("evt_1", b"{}"));
@@ -145,7 +145,7 @@ fn parses_any_column_type_within_limits() {
     ];
 
     Fuzzer::new(samples)
-        .memory(64 * 1024, 100)
+        .with_memory_limit(64 * 1024, 100)
         .run_text(|declared| drop(types::parse(declared)));
 }
 
@@ -159,14 +159,16 @@ fn payload_cannot_escape_its_column() {
         r#"{},"event_id":"other""#,
     ];
 
-    Fuzzer::new(samples).memory(64 * 1024, 64).run(|payload| {
-        let mut event = sample_event("evt_1", b"");
-        event.body = Bytes::copy_from_slice(payload);
-        let row = layout.encode_row(&columns, &event).unwrap();
-        let members: std::collections::BTreeMap<&str, &serde_json::value::RawValue> =
-            serde_json::from_str(&row).unwrap();
-        assert_eq!((members.len(), members["event_id"].get()), (4, r#""evt_1""#));
-    });
+    Fuzzer::new(samples)
+        .with_memory_limit(64 * 1024, 64)
+        .run(|payload| {
+            let mut event = sample_event("evt_1", b"");
+            event.body = Bytes::copy_from_slice(payload);
+            let row = layout.encode_row(&columns, &event).unwrap();
+            let members: std::collections::BTreeMap<&str, &serde_json::value::RawValue> =
+                serde_json::from_str(&row).unwrap();
+            assert_eq!((members.len(), members["event_id"].get()), (4, r#""evt_1""#));
+        });
 }
 
 #[test]

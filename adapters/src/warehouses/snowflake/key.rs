@@ -165,9 +165,9 @@ mod tests {
         });
 
         Fuzzer::new(samples)
-            .cases(300)
+            .with_cases(300)
             .run_text(|pem| drop(parse_and_decrypt(pem, "correct horse")));
-        Fuzzer::new(der).memory(64 * 1024, 16).run(|der| {
+        Fuzzer::new(der).with_memory_limit(64 * 1024, 16).run(|der| {
             let pem = format!("{BEGIN}\n{}\n{END}\n", STANDARD.encode(der));
             drop(parse_and_decrypt(&pem, "correct horse"));
         });

@@ -130,8 +130,10 @@ fn parses_any_response_within_limits() {
     let kind = test_api(columns::DEFAULT_COLUMNS);
     let samples = [r#"{"code":"090001","sqlState":"00000","data":[["1"]],"stats":{"numRowsInserted":1}}"#];
 
-    Fuzzer::new(samples).memory(64 * 1024, 200).run(|body| {
-        classify_response(&SPEC, &kind, &response(200, body));
-        assert!(classify_response(&SPEC, &kind, &response(422, body)).is_some());
-    });
+    Fuzzer::new(samples)
+        .with_memory_limit(64 * 1024, 200)
+        .run(|body| {
+            classify_response(&SPEC, &kind, &response(200, body));
+            assert!(classify_response(&SPEC, &kind, &response(422, body)).is_some());
+        });
 }

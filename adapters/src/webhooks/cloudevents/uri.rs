@@ -122,10 +122,12 @@ mod tests {
     #[test]
     fn fuzz_encoding_is_ascii_and_idempotent() {
         // The memory limit is generous, because encoding can triple the size of the input, and the test encodes twice.
-        Fuzzer::new(VALID).memory(64 * 1024, 32).run_text(|text| {
-            let uri = encode_reference(text);
-            assert!(uri.bytes().all(|byte| byte.is_ascii_graphic()));
-            assert_eq!(encode_reference(&uri), uri);
-        });
+        Fuzzer::new(VALID)
+            .with_memory_limit(64 * 1024, 32)
+            .run_text(|text| {
+                let uri = encode_reference(text);
+                assert!(uri.bytes().all(|byte| byte.is_ascii_graphic()));
+                assert_eq!(encode_reference(&uri), uri);
+            });
     }
 }

@@ -1,6 +1,6 @@
 //! Fuzzes the parsers of cookies and forms.
 
-use pushrail_fuzzer::{Fuzzer, json_within_strings};
+use pushrail_fuzzer::{Fuzzer, json_nested_in_strings};
 
 use super::*;
 use crate::kind_fields;
@@ -25,8 +25,8 @@ fn any_form_is_parsed_within_limits() {
     let sample = "n=17&ttl=30m&cause=auth&page=x&script=a%0D%0Ab+c";
 
     Fuzzer::new([sample])
-        .cases(500)
-        .memory(64 * 1024, 48)
+        .with_cases(500)
+        .with_memory_limit(64 * 1024, 48)
         .run(|input| {
             let params = Params::parse(input);
             drop((
@@ -47,9 +47,11 @@ fn any_form_is_parsed_within_limits() {
 fn any_settings_are_parsed_within_limits() {
     let samples = [
         r#"{"a":[{"b":1}]}"#.to_owned(),
-        format!(r#"{{"a":{}}}"#, json_within_strings(200)),
+        format!(r#"{{"a":{}}}"#, json_nested_in_strings(200)),
     ];
 
-    let fuzzer = Fuzzer::new(samples).cases(100).memory(1024 * 1024, 160);
+    let fuzzer = Fuzzer::new(samples)
+        .with_cases(100)
+        .with_memory_limit(1024 * 1024, 160);
     fuzzer.run_text(|json| drop(kind_fields::parse_object(json)));
 }

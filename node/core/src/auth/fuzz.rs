@@ -39,7 +39,7 @@ fn only_exact_key_matches_hash() {
 fn mutated_token_fails_signature_check() {
     let token = sample_grant().sign(7);
 
-    Fuzzer::new([&token]).cases(500).run_text(|text| {
+    Fuzzer::new([&token]).with_cases(500).run_text(|text| {
         drop(AccessGrant::decode_unverified(text));
         assert_eq!(grant::is_signed_by(text, 7), text == token);
     });
@@ -50,8 +50,8 @@ fn parses_arbitrary_claims_within_limits() {
     let claims = serde_json::to_vec(&sample_grant()).unwrap();
 
     Fuzzer::new([claims])
-        .cases(500)
-        .memory(64 * 1024, 32)
+        .with_cases(500)
+        .with_memory_limit(64 * 1024, 32)
         .run(|claims| {
             drop(AccessGrant::decode_unverified(&format!(
                 "{}.",
@@ -64,8 +64,10 @@ fn parses_arbitrary_claims_within_limits() {
 fn origin_cannot_inject_csp_directives() {
     let fuzzer = Fuzzer::new(["https://App.example.com:8443/", "http://bücher.example"]);
 
-    let fuzzer = fuzzer.tokens([";", "'", "*", ",", "@", "%3b"]).cases(500);
-    fuzzer.memory(128 * 1024, 0).run_text(|text| {
+    let fuzzer = fuzzer
+        .with_tokens([";", "'", "*", ",", "@", "%3b"])
+        .with_cases(500);
+    fuzzer.with_memory_limit(128 * 1024, 0).run_text(|text| {
         if let Some(origin) = grant::parse_origin(text) {
             assert!(!origin.contains([';', '\'', '*', ',', ' ', '\n']), "{origin}");
             assert_eq!(grant::parse_origin(&origin), Some(origin));

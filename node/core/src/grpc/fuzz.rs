@@ -27,7 +27,7 @@ fn rejects_mutated_page_token() {
     let first = PageRequest::parse(0, "", &["events"]).unwrap();
 
     Fuzzer::new([first.next_token(Some(b"position"))])
-        .cases(500)
+        .with_cases(500)
         .run_text(|token| {
             if let Ok(page) = PageRequest::parse(0, token, &["events"]) {
                 assert_eq!(page.next_token(page.after.as_deref()), token);
@@ -150,8 +150,8 @@ fn forged_cursor_never_fails_or_leaks_rows() {
     let (_, positions) = list_all(&state, own, None);
 
     Fuzzer::new(positions)
-        .cases(500)
-        .memory(256 * 1024, 32)
+        .with_cases(500)
+        .with_memory_limit(256 * 1024, 32)
         .run(|position| {
             list_all(&state, own, Some(position));
             for other in [own.1.0 - 1, own.1.0 + 1] {
@@ -188,7 +188,7 @@ fn accepted_ids_round_trip() {
     .map(str::to_owned);
 
     Fuzzer::new(ids.iter().chain(&others))
-        .memory(64 * 1024, 32)
+        .with_memory_limit(64 * 1024, 32)
         .run_text(|text| {
             assert_round_trip::<EventId>(text);
             assert_round_trip::<DeliveryId>(text);
@@ -207,8 +207,8 @@ fn search_never_parses_to_empty_term() {
     let tokens = ["=", " ", "\"", "“", "\u{200b}", "dlv_", "att_"];
 
     Fuzzer::new(seeds)
-        .tokens(tokens)
-        .cases(500)
+        .with_tokens(tokens)
+        .with_cases(500)
         .run_text(|text| match SearchQuery::parse(text) {
             Some(SearchQuery::Attributes(pairs)) => {
                 assert!(!pairs.is_empty());

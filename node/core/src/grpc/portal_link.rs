@@ -162,7 +162,9 @@ mod tests {
         let base = Url::parse("https://a.example/console/t/acme/").unwrap();
         let fuzzer = Fuzzer::new(["destinations/hook/edit", "/events?q=order%3D17"]);
 
-        let fuzzer = fuzzer.tokens(["..", "/", "%2e", "\\", "#", "?"]).cases(500);
+        let fuzzer = fuzzer
+            .with_tokens(["..", "/", "%2e", "\\", "#", "?"])
+            .with_cases(500);
         fuzzer.run_text(|text| {
             if let Ok(page) = validate_start_page(text) {
                 let url = Url::parse(&format!("{base}{page}")).unwrap();

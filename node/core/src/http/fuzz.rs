@@ -1,7 +1,7 @@
 //! Fuzzes the parsers of HTTP bodies and headers, and checks that parsing a large body takes little more memory than
 //! the body itself.
 
-use pushrail_fuzzer::{Fuzzer, json_within_strings};
+use pushrail_fuzzer::{Fuzzer, json_nested_in_strings};
 use pushrail_model::limits;
 
 use super::*;
@@ -27,12 +27,12 @@ fn parses_any_json_body_within_limits() {
     let samples = [
         r#"{"a":[{"":0},{"":0},"x"],"b":null}"#.to_owned(),
         format!(r#"{{"a":[{}0]}}"#, r#"{"":0},"#.repeat(100_000)),
-        format!(r#"{{"a":{}}}"#, json_within_strings(200)),
+        format!(r#"{{"a":{}}}"#, json_nested_in_strings(200)),
     ];
 
-    let fuzzer = Fuzzer::new(samples).cases(60).bytes_max(256 * 1024);
+    let fuzzer = Fuzzer::new(samples).with_cases(60).with_bytes_max(256 * 1024);
     fuzzer
-        .memory(34 * MIB, 4)
+        .with_memory_limit(34 * MIB, 4)
         .run(|body| drop(assert_short_error(parse_json_object(body))));
 }
 
@@ -51,8 +51,8 @@ fn parses_any_ndjson_batch_within_limits() {
         format!("{} key {}", "t".repeat(20_000), LINE.repeat(200)),
     ];
 
-    let fuzzer = Fuzzer::new(samples).cases(300).bytes_max(256 * 1024);
-    fuzzer.memory(MIB, 8).run_text(|text| {
+    let fuzzer = Fuzzer::new(samples).with_cases(300).with_bytes_max(256 * 1024);
+    fuzzer.with_memory_limit(MIB, 8).run_text(|text| {
         let (tenant, rest) = text.split_once(' ').unwrap_or(("acme", text));
         let (key, body) = rest.split_once(' ').unwrap_or(("key", rest));
         let events =
@@ -75,11 +75,11 @@ fn parses_any_cloud_event_within_limits() {
         CLOUD_EVENT.replacen('{', &format!("{{{}", json_members(300)), 1),
     ];
 
-    let fuzzer = Fuzzer::new(samples).tokens(["data_base64", "datacontenttype", "null"]);
+    let fuzzer = Fuzzer::new(samples).with_tokens(["data_base64", "datacontenttype", "null"]);
     fuzzer
-        .cases(400)
-        .bytes_max(256 * 1024)
-        .memory(MIB, 10)
+        .with_cases(400)
+        .with_bytes_max(256 * 1024)
+        .with_memory_limit(MIB, 10)
         .run(|body| {
             let single = assert_short_error(
                 cloud_events::parse_object(body).and_then(cloud_events::from_structured_mode),
@@ -103,23 +103,25 @@ fn parses_any_query_and_headers_within_limits() {
         panic!("the HTTP API should have a method for updating a tenant");
     };
 
-    Fuzzer::new(samples).memory(128 * 1024, 48).run_text(|head| {
-        let mut lines = head.lines();
-        let request = axum::http::Request::post(lines.next().unwrap_or_default());
-        // The server accepts at most 100 headers, so the test passes no more.
-        let headers = lines.filter_map(|line| line.split_once(':')).take(100);
-        let request = headers.fold(request, |request, (name, value)| request.header(name, value));
-        let Ok((parts, ())) = request.body(()).map(axum::http::Request::into_parts) else {
-            return;
-        };
-        drop(publish::match_path(parts.uri.path()));
-        compress::accepts_gzip(&parts.headers);
-        assert_short_error(fields_from_headers(binding, &parts.headers, &Map::new()));
-        assert_short_error(publish::event_from_raw_body(&parts, "", "", Bytes::new()));
-        assert_short_error(cloud_events::from_binary_mode(
-            &parts,
-            "",
-            Bytes::from_static(b"aGk="),
-        ));
-    });
+    Fuzzer::new(samples)
+        .with_memory_limit(128 * 1024, 48)
+        .run_text(|head| {
+            let mut lines = head.lines();
+            let request = axum::http::Request::post(lines.next().unwrap_or_default());
+            // The server accepts at most 100 headers, so the test passes no more.
+            let headers = lines.filter_map(|line| line.split_once(':')).take(100);
+            let request = headers.fold(request, |request, (name, value)| request.header(name, value));
+            let Ok((parts, ())) = request.body(()).map(axum::http::Request::into_parts) else {
+                return;
+            };
+            drop(publish::match_path(parts.uri.path()));
+            compress::accepts_gzip(&parts.headers);
+            assert_short_error(fields_from_headers(binding, &parts.headers, &Map::new()));
+            assert_short_error(publish::event_from_raw_body(&parts, "", "", Bytes::new()));
+            assert_short_error(cloud_events::from_binary_mode(
+                &parts,
+                "",
+                Bytes::from_static(b"aGk="),
+            ));
+        });
 }

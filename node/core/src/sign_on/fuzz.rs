@@ -25,7 +25,7 @@ fn rejects_mutated_cookie() {
     let keyring = keyring(&[1]);
     let cookie = PendingSignIn::new("/console", 0).to_cookie(&keyring).unwrap();
 
-    Fuzzer::new([&cookie]).cases(300).run_text(|text| {
+    Fuzzer::new([&cookie]).with_cases(300).run_text(|text| {
         assert_eq!(
             PendingSignIn::from_cookie(text, &keyring, 0).is_some(),
             text == cookie
@@ -39,8 +39,8 @@ fn discovery_never_yields_plaintext_endpoint() {
     assert!(provider::parse_metadata(DISCOVERY.as_bytes(), &issuer).is_ok());
     let plain = DISCOVERY.replace("https://id.example/token", "http://localhost/token");
 
-    let fuzzer = Fuzzer::new([DISCOVERY, plain.as_str()]).cases(300);
-    fuzzer.memory(512 * 1024, 256).run(|document| {
+    let fuzzer = Fuzzer::new([DISCOVERY, plain.as_str()]).with_cases(300);
+    fuzzer.with_memory_limit(512 * 1024, 256).run(|document| {
         if let Ok(metadata) = provider::parse_metadata(document, &issuer) {
             assert_eq!(metadata.issuer().url().host_str(), Some("id.example"));
             assert!(
@@ -58,8 +58,8 @@ fn any_claims_are_bounded_and_need_signature() {
     let header = URL_SAFE_NO_PAD.encode(r#"{"alg":"none"}"#);
 
     Fuzzer::new([CLAIMS])
-        .cases(300)
-        .memory(512 * 1024, 256)
+        .with_cases(300)
+        .with_memory_limit(512 * 1024, 256)
         .run(|payload| {
             if let Ok(token) = format!("{header}.{}.", URL_SAFE_NO_PAD.encode(payload)).parse::<CoreIdToken>()
             {

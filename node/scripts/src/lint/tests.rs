@@ -89,6 +89,8 @@ fn rejects_mistake_with_suggested_fix() {
 
 #[test]
 fn fuzzed_filters_lint_within_limits() {
-    let fuzzer = Fuzzer::new(LEGITIMATE.iter().copied()).cases(200).bytes_max(1024);
+    let fuzzer = Fuzzer::new(LEGITIMATE.iter().copied())
+        .with_cases(200)
+        .with_bytes_max(1024);
     fuzzer.run_text(|source| drop(check_filter(source)));
 }

@@ -23,7 +23,9 @@ fn classifies_any_source_within_limits() {
         "1 +; /*; x",
     ];
 
-    let fuzzer = Fuzzer::new(samples).cases(300).bytes_max(SOURCE_BYTES_MAX);
+    let fuzzer = Fuzzer::new(samples)
+        .with_cases(300)
+        .with_bytes_max(SOURCE_BYTES_MAX);
     fuzzer.run_text(check_classification);
 }
 
@@ -31,5 +33,5 @@ fn classifies_any_source_within_limits() {
 fn semicolon_search_stops_at_time_limit() {
     let source = format!("1 +{} x", ";".repeat(10_000));
 
-    Fuzzer::new([source]).cases(0).run_text(check_classification);
+    Fuzzer::new([source]).with_cases(0).run_text(check_classification);
 }

@@ -110,8 +110,8 @@ mod tests {
         let decrypt = |object: &[u8]| io::read_to_string(identities.open(object).ok()?).ok();
         assert_eq!(decrypt(&sample).unwrap(), "rows");
 
-        let fuzzer = Fuzzer::new([sample]).cases(200).bytes_max(1024);
-        fuzzer.memory(1 << 20, 256).run(|object| {
+        let fuzzer = Fuzzer::new([sample]).with_cases(200).with_bytes_max(1024);
+        fuzzer.with_memory_limit(1 << 20, 256).run(|object| {
             assert!(decrypt(object).is_none_or(|plain| plain == "rows"));
         });
     }

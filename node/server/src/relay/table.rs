@@ -53,7 +53,7 @@ mod tests {
 
     #[test]
     fn fuzzed_name_never_escapes_quotes() {
-        let fuzzer = Fuzzer::new(["pushrail_outbox", "app.Outbox"]).tokens(["\"", "'", "\\", "$$", "."]);
+        let fuzzer = Fuzzer::new(["pushrail_outbox", "app.Outbox"]).with_tokens(["\"", "'", "\\", "$$", "."]);
         fuzzer.run_text(|text| {
             let Ok(table) = TableName::parse(text) else {
                 return;

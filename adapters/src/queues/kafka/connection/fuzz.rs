@@ -3,7 +3,7 @@
 use std::io::Cursor;
 
 use futures::FutureExt as _;
-use pushrail_fuzzer::{Fuzzer, Random};
+use pushrail_fuzzer::{FuzzRng, Fuzzer};
 use pushrail_model::limits;
 
 use super::*;
@@ -91,7 +91,7 @@ fn sample_responses() -> [Vec<u8>; 5] {
 #[test]
 fn parses_any_response_within_limits() {
     // Generates an array length that is larger than the number of zero bytes after it.
-    let zeros = |random: &mut Random| {
+    let zeros = |random: &mut FuzzRng| {
         let mut response = random.pick(&sample_responses()).clone();
         response.truncate(random.below(response.len()));
         response.extend(i32::MAX.to_be_bytes());
@@ -99,9 +99,11 @@ fn parses_any_response_within_limits() {
         response
     };
 
-    let fuzzer = Fuzzer::new(sample_responses()).generator(zeros).cases(600);
+    let fuzzer = Fuzzer::new(sample_responses())
+        .with_generator(zeros)
+        .with_cases(600);
     fuzzer
-        .memory(768 * 1024, 8)
+        .with_memory_limit(768 * 1024, 8)
         .run(|body| drop([4, 7].map(|max| call_every_api(&response_frame(1, body), max))));
 }
 
@@ -109,7 +111,9 @@ fn parses_any_response_within_limits() {
 fn reads_any_frame_within_limits() {
     let samples = sample_responses().map(|body| response_frame(1, &body));
 
-    let fuzzer = Fuzzer::new(samples).cases(600).memory(768 * 1024, 8);
+    let fuzzer = Fuzzer::new(samples)
+        .with_cases(600)
+        .with_memory_limit(768 * 1024, 8);
     fuzzer.run(|bytes| drop(call_every_api(bytes, 7)));
 }
 
@@ -146,7 +150,7 @@ fn sasl_errors_never_leak_token() {
         .put_i64(0);
 
     Fuzzer::new([challenge.0, failure.0])
-        .memory(1024 * 1024, 64)
+        .with_memory_limit(1024 * 1024, 64)
         .run(|body| {
             let mut broker = BrokerConnection {
                 versions: SupportedVersions::parse_response(&mut ResponseReader(&api_versions_response(7)))
@@ -165,8 +169,8 @@ fn parses_any_broker_list_within_limits() {
     let fuzzer = Fuzzer::new(["a:9093, b,10.0.0.1:1", "[2001:db8::1]:9092"]);
 
     fuzzer
-        .bytes_max(limits::SETTINGS_BYTES_MAX)
-        .memory(64 * 1024, 64)
+        .with_bytes_max(limits::SETTINGS_BYTES_MAX)
+        .with_memory_limit(64 * 1024, 64)
         .run_text(|text| {
             let brokers = parse_brokers(text).unwrap_or_default();
             assert!(brokers.len() <= BROKERS_MAX && brokers.iter().all(|broker| broker.port != 0));

@@ -4,7 +4,7 @@ use std::io::Cursor;
 
 use futures::FutureExt as _;
 use nkeys::KeyPair;
-use pushrail_fuzzer::{Fuzzer, json_within_strings};
+use pushrail_fuzzer::{Fuzzer, json_nested_in_strings};
 use pushrail_model::limits;
 
 use super::*;
@@ -69,12 +69,14 @@ fn parses_any_server_output_within_limits() {
     let samples = samples.map(|sample| format!("{GREETING}{sample}"));
     assert!(samples.iter().all(|sample| publish(sample.as_bytes()).is_ok()));
 
-    Fuzzer::new(samples).memory(2 * 1024 * 1024, 2).run(|server| {
-        if let Ok(responses) = publish(server) {
-            assert_eq!(responses.len(), 2);
-            responses.iter().for_each(assert_detail_is_short);
-        }
-    });
+    Fuzzer::new(samples)
+        .with_memory_limit(2 * 1024 * 1024, 2)
+        .run(|server| {
+            if let Ok(responses) = publish(server) {
+                assert_eq!(responses.len(), 2);
+                responses.iter().for_each(assert_detail_is_short);
+            }
+        });
 }
 
 #[test]
@@ -90,12 +92,12 @@ fn disconnects_server_flooding_without_acks() {
 
 #[test]
 fn parses_any_ack_within_limits() {
-    let deep = json_within_strings(200);
+    let deep = json_nested_in_strings(200);
     let samples = [STORED, REJECTED, r#"{"total":1,"streams":["events"]}"#, &deep];
 
     Fuzzer::new(samples)
-        .cases(300)
-        .memory(1024 * 1024, 160)
+        .with_cases(300)
+        .with_memory_limit(1024 * 1024, 160)
         .run(|body| {
             assert_detail_is_short(&parse_ack(0, body));
             assert_detail_is_short(&parse_stream_names(0, body));
@@ -113,7 +115,7 @@ fn parses_any_creds_file_within_limits() {
          -----BEGIN USER NKEY SEED-----\n{seed}\n------END USER NKEY SEED------\n"
     );
 
-    let fuzzer = Fuzzer::new([&file, &seed]).bytes_max(limits::CREDENTIAL_BYTES_MAX);
+    let fuzzer = Fuzzer::new([&file, &seed]).with_bytes_max(limits::CREDENTIAL_BYTES_MAX);
     fuzzer.run_text(|text| {
         for error in [
             NatsCredential::from_creds_file(text).err(),

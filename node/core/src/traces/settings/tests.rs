@@ -89,9 +89,11 @@ fn parses_any_variables_within_limits() {
                   OTEL_RESOURCE_ATTRIBUTES=a=b\nOTEL_TRACES_SAMPLER=traceidratio\nOTEL_TRACES_SAMPLER_ARG=0.5\n\
                   OTEL_BSP_MAX_QUEUE_SIZE=7";
 
-    Fuzzer::new([sample]).memory(256 * 1024, 128).run_text(|text| {
-        if let Ok(Some(settings)) = parse_env(text) {
-            assert!((1..=settings.batching.queue_max).contains(&settings.batching.batch_max));
-        }
-    });
+    Fuzzer::new([sample])
+        .with_memory_limit(256 * 1024, 128)
+        .run_text(|text| {
+            if let Ok(Some(settings)) = parse_env(text) {
+                assert!((1..=settings.batching.queue_max).contains(&settings.batching.batch_max));
+            }
+        });
 }

@@ -154,7 +154,7 @@ fn fuzz_parsed_key_stays_in_generation() {
     assert!(samples.iter().all(|key| parse_key(key).is_some()));
 
     Fuzzer::new(samples)
-        .tokens(["/", "-", "+", ".age"])
+        .with_tokens(["/", "-", "+", ".age"])
         .run_text(|key| {
             if let Some((id, _)) = parse_key(key) {
                 assert!(key.starts_with(&format!("{id}/")));

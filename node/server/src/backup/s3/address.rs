@@ -100,7 +100,8 @@ mod tests {
 
     #[test]
     fn fuzz_parsed_address_stays_in_bucket() {
-        let fuzzer = Fuzzer::new(["s3://acme-backups/pushrail/eu"]).tokens(["/", "..", "://", "@", "%2e"]);
+        let fuzzer =
+            Fuzzer::new(["s3://acme-backups/pushrail/eu"]).with_tokens(["/", "..", "://", "@", "%2e"]);
         fuzzer.run_text(|text| {
             if let Ok(Some(address)) = parse(text) {
                 assert!(!address.split('/').any(|folder| folder == ".."));

@@ -12,7 +12,7 @@ fn any_svix_page_converts_within_limits() {
         r#"{"done":true,"data":[{"id":"app_1","uid":"acme","name":"Acmé","metadata":{"a":"b"}}]}"#,
         r#"{"done":true,"data":[{"id":"ep_1","url":"https://a:b%40@example.com/#c","eventTypes":["a.b"]}]}"#,
     ];
-    Fuzzer::new(samples).memory(1 << 20, 512).run(|bytes| {
+    Fuzzer::new(samples).with_memory_limit(1 << 20, 512).run(|bytes| {
         let problems = &mut Vec::new();
         if let Ok(page) = serde_json::from_slice::<Page<EventType>>(bytes) {
             page.data

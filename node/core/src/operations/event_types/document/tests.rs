@@ -271,7 +271,7 @@ fn fuzz_parses_any_document_within_limits() {
     let aliases = "event_types:\n- &a { name: a, example: &b [1, 2] }\n- { <<: *a, name: b, example: *b }";
 
     Fuzzer::new([OPENAPI, list, aliases])
-        .cases(300)
-        .memory(8 * 1024 * 1024, 1024)
+        .with_cases(300)
+        .with_memory_limit(8 * 1024 * 1024, 1024)
         .run_text(|text| drop(parse_document(text)));
 }

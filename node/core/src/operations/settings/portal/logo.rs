@@ -213,10 +213,12 @@ mod tests {
 
     #[test]
     fn fuzz_inspects_any_logo_within_limits() {
-        Fuzzer::new([wrap_in_svg("<g a='1'/>")]).cases(300).run(|image| {
-            if let Ok(logo) = inspect_image(image) {
-                assert!(logo.content_type.starts_with("image/") && image.len() <= LOGO_BYTES_MAX);
-            }
-        });
+        Fuzzer::new([wrap_in_svg("<g a='1'/>")])
+            .with_cases(300)
+            .run(|image| {
+                if let Ok(logo) = inspect_image(image) {
+                    assert!(logo.content_type.starts_with("image/") && image.len() <= LOGO_BYTES_MAX);
+                }
+            });
     }
 }

@@ -8,20 +8,20 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use harness::api_client::{ApiClient, event, linearizable};
-use harness::cluster::{Cluster, Shape};
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::eventually::eventually;
 use harness::http::get;
 use harness::process::pushrail_binary;
 
-use crate::world::SOON;
+use crate::test_env::WAIT_TIMEOUT;
 
 /// The exit code for damaged data.
-const DAMAGE: i32 = 65;
+const CORRUPTION_EXIT_CODE: i32 = 65;
 /// A low value for `raft.log_entries_max`.
 const ENTRIES_MAX: u64 = 1000;
 
 /// Reads a metric of a node.
-async fn figure(http: SocketAddr, name: &str) -> Result<u64, String> {
+async fn read_metric(http: SocketAddr, name: &str) -> Result<u64, String> {
     let (_, text) = get(http, "/metrics").await?;
     let found = text
         .lines()
@@ -30,7 +30,7 @@ async fn figure(http: SocketAddr, name: &str) -> Result<u64, String> {
 }
 
 /// Publishes until the log reaches `index`; returns the last event's id.
-async fn fill(api: &ApiClient, index: u64) -> String {
+async fn publish_until_index(api: &ApiClient, index: u64) -> String {
     let mut last = String::new();
     while api.status().await.unwrap().committed_index < index {
         // Publish only a few events at a time, because the events of many concurrent callers would share one log entry.
@@ -47,10 +47,10 @@ async fn fill(api: &ApiClient, index: u64) -> String {
     last
 }
 
-async fn is_short(cluster: &Cluster) {
+async fn wait_for_log_trim(cluster: &Cluster) {
     let http = cluster.http_addresses()[0];
-    eventually("the log is short again", SOON, || async {
-        let entries = figure(http, "pushrail_raft_log_entries ").await?;
+    eventually("the log is short again", WAIT_TIMEOUT, || async {
+        let entries = read_metric(http, "pushrail_raft_log_entries ").await?;
         (entries <= ENTRIES_MAX).then_some(()).ok_or(entries.to_string())
     })
     .await;
@@ -65,25 +65,25 @@ fn log_files(data: &Path) -> Vec<std::path::PathBuf> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_within_its_limits_starts_after_a_kill_and_still_refuses_damage() {
+async fn trimmed_log_restarts_and_detects_corruption() {
     let short = format!("raft.log_entries_max={ENTRIES_MAX}");
-    let mut cluster = Cluster::start(Shape::three().nodes(1).set(&short)).await;
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1).with_setting(&short)).await;
     let api = cluster.api(1);
     api.create_tenant("acme").await.unwrap();
     let first = api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
 
     let mut last = String::new();
     for round in 1..=2 {
-        last = fill(&cluster.api(1), round * 1300).await;
-        is_short(&cluster).await;
+        last = publish_until_index(&cluster.api(1), round * 1300).await;
+        wait_for_log_trim(&cluster).await;
         cluster.kill(1);
         cluster.restart(1);
-        cluster.ready().await;
+        cluster.wait_until_ready().await;
     }
 
     for known in [first.event, last] {
-        let story = cluster.api(1).explain("acme", &known, linearizable()).await;
-        assert!(story.is_ok(), "{known}: {story:?}");
+        let explanation = cluster.api(1).explain("acme", &known, linearizable()).await;
+        assert!(explanation.is_ok(), "{known}: {explanation:?}");
     }
     cluster.node(1).terminate(Duration::from_secs(30)).await;
     let newest = log_files(&cluster.node(1).data_dir()).pop().unwrap();
@@ -97,7 +97,7 @@ async fn a_log_within_its_limits_starts_after_a_kill_and_still_refuses_damage() 
         .args(cluster.node(1).args())
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(DAMAGE), "{said}");
-    assert!(said.contains(&*newest.to_string_lossy()), "{said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(CORRUPTION_EXIT_CODE), "{stderr}");
+    assert!(stderr.contains(&*newest.to_string_lossy()), "{stderr}");
 }

@@ -4,33 +4,33 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use harness::api_client::{ApiClient, Webhook};
-use harness::audit::{Audit, Endpoint, audit, settled};
-use harness::behaviour::Behaviour;
-use harness::cluster::{Cluster, Shape};
+use harness::api_client::{ApiClient, WebhookSpec};
+use harness::audit::{AuditReport, WebhookEndpoint, audit_deliveries, wait_until_drained};
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::eventually::eventually;
 use harness::http;
-use harness::load::{Acknowledged, Plan};
-use harness::receiver::Receiver;
+use harness::load::{AcknowledgedEvent, LoadPlan};
+use harness::receiver::WebhookReceiver;
+use harness::response_script::ResponseScript;
 
 /// The usual timeout for a condition. Conditions normally hold within a few seconds; the rest is a margin for busy
 /// machines.
-pub(crate) const SOON: Duration = Duration::from_secs(60);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-pub(crate) struct World {
+pub(crate) struct TestEnv {
     pub(crate) cluster: Cluster,
-    pub(crate) receiver: Arc<Receiver>,
-    pub(crate) endpoints: Vec<Endpoint>,
+    pub(crate) receiver: Arc<WebhookReceiver>,
+    pub(crate) endpoints: Vec<WebhookEndpoint>,
 }
 
-impl World {
-    pub(crate) async fn three() -> Self {
-        Self::of(Shape::three()).await
+impl TestEnv {
+    pub(crate) async fn start_three_nodes() -> Self {
+        Self::start(ClusterOptions::three_nodes()).await
     }
 
-    pub(crate) async fn of(shape: Shape) -> Self {
-        let receiver = Arc::new(Receiver::start().await);
-        let cluster = Cluster::start(shape).await;
+    pub(crate) async fn start(options: ClusterOptions) -> Self {
+        let receiver = Arc::new(WebhookReceiver::start().await);
+        let cluster = Cluster::start(options).await;
         Self {
             cluster,
             receiver,
@@ -40,42 +40,43 @@ impl World {
 
     /// The API client of any running node.
     pub(crate) fn api(&self) -> ApiClient {
-        let running = self.cluster.running();
+        let running = self.cluster.running_nodes();
         self.cluster.api(*running.first().unwrap())
     }
 
     /// Creates a tenant with one destination and a route for the event types `<destination>.*`. The receiver responds
     /// as scripted, and verifies every signature.
-    pub(crate) async fn webhook(
+    pub(crate) async fn create_webhook(
         &mut self,
         tenant: &str,
         destination: &str,
-        behaviour: Behaviour,
-    ) -> Endpoint {
-        self.webhook_with(tenant, destination, behaviour, |_| {}).await
+        script: ResponseScript,
+    ) -> WebhookEndpoint {
+        self.create_webhook_with(tenant, destination, script, |_| {})
+            .await
     }
 
-    pub(crate) async fn webhook_with(
+    pub(crate) async fn create_webhook_with(
         &mut self,
         tenant: &str,
         destination: &str,
-        behaviour: Behaviour,
-        change: impl FnOnce(&mut Webhook),
-    ) -> Endpoint {
+        script: ResponseScript,
+        change: impl FnOnce(&mut WebhookSpec),
+    ) -> WebhookEndpoint {
         let api = self.api();
         let path = format!("/{tenant}/{destination}");
-        self.receiver.script(&path, behaviour);
-        let mut webhook = Webhook::new(tenant, destination, &self.receiver.url(&path));
+        self.receiver.set_script(&path, script);
+        let mut webhook = WebhookSpec::new(tenant, destination, &self.receiver.url(&path));
         change(&mut webhook);
 
         api.create_tenant(tenant).await.unwrap();
         let secret = api.create_webhook(&webhook).await.unwrap();
-        self.receiver.check(&path, &secret);
+        self.receiver.verify_signatures(&path, &secret);
         api.create_route(tenant, &format!("{destination}.*"), destination)
             .await
             .unwrap();
 
-        let endpoint = Endpoint {
+        let endpoint = WebhookEndpoint {
             tenant: tenant.to_owned(),
             destination: destination.to_owned(),
             receiver: Arc::clone(&self.receiver),
@@ -86,26 +87,26 @@ impl World {
     }
 
     /// Creates a webhook destination in a shard that the given node owns.
-    pub(crate) async fn webhook_owned_by(
+    pub(crate) async fn create_webhook_owned_by(
         &mut self,
         node: u64,
         tenant: &str,
-        behaviour: Behaviour,
-        change: impl Fn(&mut Webhook),
-    ) -> Endpoint {
-        self.cluster.has_its_share(node).await;
+        script: ResponseScript,
+        change: impl Fn(&mut WebhookSpec),
+    ) -> WebhookEndpoint {
+        self.cluster.wait_for_shard_share(node).await;
         for number in 0..64 {
             let endpoint = self
-                .webhook_with(tenant, &format!("hook-{number}"), behaviour.clone(), &change)
+                .create_webhook_with(tenant, &format!("hook-{number}"), script.clone(), &change)
                 .await;
-            if self.owner(&endpoint).await == node {
+            if self.owner_node(&endpoint).await == node {
                 return endpoint;
             }
         }
         panic!("node {node} owns none of 64 destinations");
     }
 
-    pub(crate) async fn owner(&self, endpoint: &Endpoint) -> u64 {
+    pub(crate) async fn owner_node(&self, endpoint: &WebhookEndpoint) -> u64 {
         self.api()
             .destination(&endpoint.tenant, &endpoint.destination)
             .await
@@ -114,8 +115,8 @@ impl World {
     }
 
     /// Returns a plan for a load that publishes events for each of these endpoints in turn.
-    pub(crate) fn plan(name: &str, endpoints: &[Endpoint], events: usize) -> Plan {
-        Plan {
+    pub(crate) fn load_plan(name: &str, endpoints: &[WebhookEndpoint], events: usize) -> LoadPlan {
+        LoadPlan {
             tenants: endpoints.iter().map(|endpoint| endpoint.tenant.clone()).collect(),
             event_types: endpoints
                 .iter()
@@ -131,36 +132,48 @@ impl World {
 
     /// Waits until all deliveries have finished and all nodes have applied the results, so that the Raft log stops
     /// growing.
-    pub(crate) async fn comes_to_rest(&self) {
+    pub(crate) async fn wait_until_idle(&self) {
         let api = self.cluster.api(self.cluster.leader().await);
-        settled(&api, &self.endpoints, SOON).await.unwrap();
-        self.cluster.level().await;
+        wait_until_drained(&api, &self.endpoints, WAIT_TIMEOUT)
+            .await
+            .unwrap();
+        self.cluster.wait_until_applied().await;
     }
 
     /// Waits until an endpoint has accepted this many distinct events, and returns how often it accepted each event.
-    pub(crate) async fn arrived(&self, endpoint: &Endpoint, events: usize) -> BTreeMap<String, usize> {
-        eventually("the events arrive", SOON, || async {
-            let taken = endpoint.receiver.taken(&endpoint.path);
-            if taken.len() >= events {
-                Ok(taken)
+    pub(crate) async fn wait_for_events(
+        &self,
+        endpoint: &WebhookEndpoint,
+        events: usize,
+    ) -> BTreeMap<String, usize> {
+        eventually("the events arrive", WAIT_TIMEOUT, || async {
+            let accepted = endpoint.receiver.accepted_counts(&endpoint.path);
+            if accepted.len() >= events {
+                Ok(accepted)
             } else {
-                Err(format!("{} of {events}", taken.len()))
+                Err(format!("{} of {events}", accepted.len()))
             }
         })
         .await
     }
 
     /// Waits until nothing is scheduled, and audits all acknowledged events.
-    pub(crate) async fn audit(&self, api: &ApiClient, acknowledged: &[Acknowledged]) -> Audit {
-        settled(api, &self.endpoints, SOON).await.unwrap();
-        audit(api, acknowledged, &self.endpoints).await
+    pub(crate) async fn audit_deliveries(
+        &self,
+        api: &ApiClient,
+        acknowledged: &[AcknowledgedEvent],
+    ) -> AuditReport {
+        wait_until_drained(api, &self.endpoints, WAIT_TIMEOUT)
+            .await
+            .unwrap();
+        audit_deliveries(api, acknowledged, &self.endpoints).await
     }
 }
 
 /// Waits until a metric without labels is above zero on a node.
-pub(crate) async fn metric_rises(cluster: &mut Cluster, node: u64, name: &str) {
+pub(crate) async fn wait_for_nonzero_metric(cluster: &mut Cluster, node: u64, name: &str) {
     let address = cluster.node(node).http_address();
-    eventually(name, SOON, || async {
+    eventually(name, WAIT_TIMEOUT, || async {
         let (_, page) = http::get(address, "/metrics").await?;
         let value = page
             .lines()
@@ -173,11 +186,11 @@ pub(crate) async fn metric_rises(cluster: &mut Cluster, node: u64, name: &str) {
 }
 
 /// Waits until a node's log contains this string, and returns the whole log.
-pub(crate) async fn logs(cluster: &mut Cluster, node: u64, words: &str) -> String {
-    let path = cluster.node(node).log();
-    eventually(words, SOON, || async {
+pub(crate) async fn wait_for_log(cluster: &mut Cluster, node: u64, expected: &str) -> String {
+    let path = cluster.node(node).log_path();
+    eventually(expected, WAIT_TIMEOUT, || async {
         let log = std::fs::read_to_string(&path).map_err(|error| error.to_string())?;
-        let found = log.contains(words);
+        let found = log.contains(expected);
         found.then_some(log).ok_or(format!("not in node {node}'s log"))
     })
     .await

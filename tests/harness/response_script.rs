@@ -6,16 +6,16 @@ use std::time::Duration;
 
 /// How many requests arrived before the current request.
 #[derive(Clone, Copy, Debug)]
-pub struct Seen {
+pub struct RequestCounts {
     /// The number of earlier requests to the path.
-    pub of_path: usize,
+    pub for_path: usize,
     /// The number of earlier requests with this event's `webhook-id`.
-    pub of_event: usize,
+    pub for_event: usize,
 }
 
 /// One response.
 #[derive(Clone, Debug)]
-pub enum Answer {
+pub enum ScriptedResponse {
     /// A status, with headers and a body.
     Status {
         /// The status.
@@ -26,7 +26,7 @@ pub enum Answer {
         body: String,
     },
     /// Responds with a status and an empty body, after a delay.
-    Late {
+    Delayed {
         /// The status.
         status: u16,
         /// How long the request is held.
@@ -45,7 +45,7 @@ pub enum Answer {
     HangUp,
 }
 
-impl Answer {
+impl ScriptedResponse {
     /// Creates a response with this status, a short body and no extra headers.
     pub fn status(status: u16) -> Self {
         Self::Status {
@@ -58,32 +58,32 @@ impl Answer {
 
 /// A script that chooses the response to each request on one path of the test receiver.
 #[derive(Clone)]
-pub struct Behaviour(Arc<dyn Fn(&Seen) -> Answer + Send + Sync>);
+pub struct ResponseScript(Arc<dyn Fn(&RequestCounts) -> ScriptedResponse + Send + Sync>);
 
-impl Behaviour {
+impl ResponseScript {
     /// Creates a script from a function that chooses each response.
-    pub fn of(script: impl Fn(&Seen) -> Answer + Send + Sync + 'static) -> Self {
+    pub fn from_fn(script: impl Fn(&RequestCounts) -> ScriptedResponse + Send + Sync + 'static) -> Self {
         Self(Arc::new(script))
     }
 
     /// Always responds with this status.
     pub fn always(status: u16) -> Self {
-        Self::of(move |_| Answer::status(status))
+        Self::from_fn(move |_| ScriptedResponse::status(status))
     }
 
     /// Responds with `status` to the first `times` requests of each event, and then with 200.
-    pub fn first(times: usize, status: u16) -> Self {
-        Self::of(move |seen| Answer::status(if seen.of_event < times { status } else { 200 }))
+    pub fn fail_first(times: usize, status: u16) -> Self {
+        Self::from_fn(move |seen| ScriptedResponse::status(if seen.for_event < times { status } else { 200 }))
     }
 
     /// Responds with `status` and a `Retry-After` to the first `times` requests of each event, and then with 200.
-    pub fn asks_to_wait(times: usize, status: u16, retry_after: &str) -> Self {
+    pub fn fail_with_retry_after(times: usize, status: u16, retry_after: &str) -> Self {
         let retry_after = retry_after.to_owned();
-        Self::of(move |seen| {
-            if seen.of_event >= times {
-                return Answer::status(200);
+        Self::from_fn(move |seen| {
+            if seen.for_event >= times {
+                return ScriptedResponse::status(200);
             }
-            Answer::Status {
+            ScriptedResponse::Status {
                 status,
                 headers: vec![("retry-after", retry_after.clone())],
                 body: String::from("later, please"),
@@ -92,37 +92,37 @@ impl Behaviour {
     }
 
     /// Breaks the connection for the first `times` requests of each event, and then responds with 200.
-    pub fn hangs_up(times: usize) -> Self {
-        Self::of(move |seen| {
-            if seen.of_event < times {
-                Answer::HangUp
+    pub fn hang_up_first(times: usize) -> Self {
+        Self::from_fn(move |seen| {
+            if seen.for_event < times {
+                ScriptedResponse::HangUp
             } else {
-                Answer::status(200)
+                ScriptedResponse::status(200)
             }
         })
     }
 
     /// Responds with a status and an endless body.
-    pub fn endless(status: u16, pause: Duration) -> Self {
-        Self::of(move |_| Answer::Endless { status, pause })
+    pub fn endless_body(status: u16, pause: Duration) -> Self {
+        Self::from_fn(move |_| ScriptedResponse::Endless { status, pause })
     }
 
     /// Responds with 200 after a delay.
-    pub fn slow(after: Duration) -> Self {
-        Self::of(move |_| Answer::Late { status: 200, after })
+    pub fn respond_after(after: Duration) -> Self {
+        Self::from_fn(move |_| ScriptedResponse::Delayed { status: 200, after })
     }
 
     /// Does not respond until the receiver releases the request.
-    pub fn hold() -> Self {
-        Self::of(|_| Answer::Hold(200))
+    pub fn hold_until_released() -> Self {
+        Self::from_fn(|_| ScriptedResponse::Hold(200))
     }
 
-    pub(crate) fn answer(&self, seen: &Seen) -> Answer {
+    pub(crate) fn choose_response(&self, seen: &RequestCounts) -> ScriptedResponse {
         (self.0)(seen)
     }
 }
 
-impl Default for Behaviour {
+impl Default for ResponseScript {
     /// Responds with 200.
     fn default() -> Self {
         Self::always(200)

@@ -10,27 +10,27 @@ use crate::eventually::eventually;
 use crate::process::{OnHarnessExit, Process, Signal};
 
 /// The thread that applies committed entries.
-pub const APPLY: &str = "apply";
+pub const APPLY_THREAD: &str = "apply";
 
 /// The number of consecutive polls in which both `strace` and the traced thread must be sleeping. `strace` can then be
 /// stopped, which blocks the thread at its next system call.
-const AT_REST: u32 = 5;
+const SLEEPING_POLLS: u32 = 5;
 
 /// A guard that keeps one thread of another process stopped until the guard is dropped.
 #[derive(Debug)]
-pub struct Brake {
+pub struct ThreadPauseGuard {
     // The stopped `strace` process. The traced thread blocks at its next system call, and resumes when `strace` exits.
     _tracer: Process,
 }
 
-impl Brake {
+impl ThreadPauseGuard {
     /// Stops the thread named `thread` in the process `pid`. The thread stops the next time it wakes up. Call this only
     /// while the thread is idle, or it could stop while holding a lock.
     ///
     /// # Panics
     /// If there is no such thread, or if `strace` is missing. `tests/run` installs `strace`.
-    pub async fn on(pid: u32, thread: &str) -> Self {
-        let task = find(pid, thread).expect("a thread of this name");
+    pub async fn pause(pid: u32, thread: &str) -> Self {
+        let task = find_thread(pid, thread).expect("a thread of this name");
         let id = task.file_name().expect("a thread's number").to_string_lossy();
         let args = ["-qq", "-o", "/dev/null", "-p", &id].map(str::to_owned);
         let tracer = Process::spawn(
@@ -40,18 +40,18 @@ impl Brake {
             Path::new("/dev/null"),
         );
         let tracer = tracer.expect("start strace");
-        let own = PathBuf::from(format!("/proc/{}", tracer.pid()));
-        let looks = Cell::new(0);
+        let tracer_dir = PathBuf::from(format!("/proc/{}", tracer.pid()));
+        let polls = Cell::new(0);
         eventually("the thread is traced", Duration::from_secs(10), || async {
-            let (thread, tracer) = (status(&task)?, status(&own)?);
-            let at_rest = |status: &str| status.contains("State:\tS");
+            let (thread, tracer) = (read_proc_status(&task)?, read_proc_status(&tracer_dir)?);
+            let is_sleeping = |status: &str| status.contains("State:\tS");
             let traced = !thread.contains("TracerPid:\t0\n");
-            looks.set(if traced && at_rest(&thread) && at_rest(&tracer) {
-                looks.get() + 1
+            polls.set(if traced && is_sleeping(&thread) && is_sleeping(&tracer) {
+                polls.get() + 1
             } else {
                 0
             });
-            (looks.get() >= AT_REST).then_some(()).ok_or(thread)
+            (polls.get() >= SLEEPING_POLLS).then_some(()).ok_or(thread)
         })
         .await;
         tracer.signal(Signal::Stop);
@@ -59,11 +59,11 @@ impl Brake {
     }
 }
 
-fn status(process: &Path) -> Result<String, String> {
+fn read_proc_status(process: &Path) -> Result<String, String> {
     fs::read_to_string(process.join("status")).map_err(|error| error.to_string())
 }
 
-fn find(pid: u32, thread: &str) -> Option<PathBuf> {
+fn find_thread(pid: u32, thread: &str) -> Option<PathBuf> {
     let tasks = fs::read_dir(format!("/proc/{pid}/task")).ok()?;
     tasks
         .filter_map(|task| Some(task.ok()?.path()))

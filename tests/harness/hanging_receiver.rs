@@ -12,27 +12,27 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::ports::ReservedPort;
 
 #[derive(Default)]
-struct Counts {
-    taken: AtomicUsize,
+struct ConnectionCounts {
+    accepted: AtomicUsize,
     open: AtomicUsize,
 }
 
 /// A receiver that accepts connections and never responds.
-pub struct Silent {
+pub struct HangingReceiver {
     port: ReservedPort,
-    counts: Arc<Counts>,
+    counts: Arc<ConnectionCounts>,
     _task: AbortOnDropHandle<()>,
 }
 
-impl Silent {
+impl HangingReceiver {
     /// Starts a receiver with its own port.
     pub async fn start() -> Self {
         let port = ReservedPort::reserve();
         let listener = TcpListener::bind(port.address())
             .await
             .expect("the reserved port is free");
-        let counts = Arc::new(Counts::default());
-        let task = tokio::spawn(take(listener, Arc::clone(&counts)));
+        let counts = Arc::new(ConnectionCounts::default());
+        let task = tokio::spawn(accept_connections(listener, Arc::clone(&counts)));
         Self {
             port,
             counts,
@@ -51,22 +51,22 @@ impl Silent {
     }
 
     /// The number of connections so far.
-    pub fn taken(&self) -> usize {
-        self.counts.taken.load(Ordering::SeqCst)
+    pub fn accepted_connections(&self) -> usize {
+        self.counts.accepted.load(Ordering::SeqCst)
     }
 
     /// The number of open connections.
-    pub fn open(&self) -> usize {
+    pub fn open_connections(&self) -> usize {
         self.counts.open.load(Ordering::SeqCst)
     }
 }
 
-async fn take(listener: TcpListener, counts: Arc<Counts>) {
+async fn accept_connections(listener: TcpListener, counts: Arc<ConnectionCounts>) {
     loop {
         let Ok((mut stream, _)) = listener.accept().await else {
             continue;
         };
-        counts.taken.fetch_add(1, Ordering::SeqCst);
+        counts.accepted.fetch_add(1, Ordering::SeqCst);
         counts.open.fetch_add(1, Ordering::SeqCst);
         let counts = Arc::clone(&counts);
         tokio::spawn(async move {

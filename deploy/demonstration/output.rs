@@ -6,17 +6,17 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 /// Prints a line to stdout.
-pub(crate) fn say(line: impl AsRef<str>) {
+pub(crate) fn print_line(line: impl AsRef<str>) {
     // A closed stdout is not an error.
     drop(writeln!(std::io::stdout(), "{}", line.as_ref()));
 }
 
-fn coloured() -> bool {
+fn is_colour_enabled() -> bool {
     std::io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
 }
 
-fn paint(code: &str, text: &str) -> String {
-    if coloured() {
+fn colourize(code: &str, text: &str) -> String {
+    if is_colour_enabled() {
         format!("\u{1b}[{code}m{text}\u{1b}[0m")
     } else {
         text.to_owned()
@@ -25,34 +25,34 @@ fn paint(code: &str, text: &str) -> String {
 
 /// Formats a heading.
 pub(crate) fn bold(text: &str) -> String {
-    paint("1", text)
+    colourize("1", text)
 }
 
 /// Formats a success.
 pub(crate) fn green(text: &str) -> String {
-    paint("32", text)
+    colourize("32", text)
 }
 
 /// Formats a failure.
 pub(crate) fn red(text: &str) -> String {
-    paint("31", text)
+    colourize("31", text)
 }
 
 /// Formats a minor detail.
 pub(crate) fn dim(text: &str) -> String {
-    paint("2", text)
+    colourize("2", text)
 }
 
 /// A progress indicator.
-pub(crate) struct Progress {
-    what: &'static str,
+pub(crate) struct ProgressReporter {
+    label: &'static str,
     total: usize,
     bar: Option<ProgressBar>,
-    said: usize,
+    quarters_printed: usize,
 }
 
-impl Progress {
-    pub(crate) fn new(what: &'static str, total: usize) -> Self {
+impl ProgressReporter {
+    pub(crate) fn new(label: &'static str, total: usize) -> Self {
         let bar = std::io::stderr().is_terminal().then(|| {
             let bar = ProgressBar::with_draw_target(
                 Some(u64::try_from(total).unwrap_or(u64::MAX)),
@@ -60,41 +60,41 @@ impl Progress {
             );
             let style = ProgressStyle::with_template("  {msg:<12} {wide_bar} {pos:>5}/{len} {elapsed:>4}");
             bar.set_style(style.expect("the template is valid").progress_chars("━━╌"));
-            bar.set_message(what);
+            bar.set_message(label);
             bar.enable_steady_tick(Duration::from_millis(100));
             bar
         });
         Self {
-            what,
+            label,
             total,
             bar,
-            said: 0,
+            quarters_printed: 0,
         }
     }
 
-    pub(crate) fn at(&mut self, count: usize) {
+    pub(crate) fn set_position(&mut self, count: usize) {
         match &self.bar {
             Some(bar) => bar.set_position(u64::try_from(count).unwrap_or(u64::MAX)),
             // If the output is not a terminal, print a line each time another 25% is done.
             None => {
                 let quarter = count * 4 / self.total.max(1);
-                if quarter > self.said {
-                    self.said = quarter;
-                    say(format!("  {} {count} of {}", self.what, self.total));
+                if quarter > self.quarters_printed {
+                    self.quarters_printed = quarter;
+                    print_line(format!("  {} {count} of {}", self.label, self.total));
                 }
             }
         }
     }
 
     /// Prints a line above the bar.
-    pub(crate) fn note(&self, line: &str) {
+    pub(crate) fn print_above(&self, line: &str) {
         match &self.bar {
-            Some(bar) => bar.suspend(|| say(line)),
-            None => say(line),
+            Some(bar) => bar.suspend(|| print_line(line)),
+            None => print_line(line),
         }
     }
 
-    pub(crate) fn end(self) {
+    pub(crate) fn finish(self) {
         if let Some(bar) = self.bar {
             bar.finish_and_clear();
         }

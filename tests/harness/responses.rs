@@ -1,4 +1,4 @@
-//! Builds the test receiver's HTTP responses. Each URL path has a script (`Behaviour`) that chooses the response.
+//! Builds the test receiver's HTTP responses. Each URL path has a script (`ResponseScript`) that chooses the response.
 
 use std::time::Duration;
 
@@ -8,17 +8,17 @@ use axum::response::Response;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::behaviour::Answer;
+use crate::response_script::ScriptedResponse;
 
 /// Responds to a request. If the answer is to hold the request, the response waits until the test releases it. When the
 /// receiver stops, all waiting requests complete.
 pub(crate) async fn respond(
-    answer: Answer,
+    reply: ScriptedResponse,
     mut released: watch::Receiver<bool>,
     stop: CancellationToken,
 ) -> Response {
-    match answer {
-        Answer::Status {
+    match reply {
+        ScriptedResponse::Status {
             status,
             headers,
             body,
@@ -31,20 +31,20 @@ pub(crate) async fn respond(
             }
             response
         }
-        Answer::Late { status, after } => {
+        ScriptedResponse::Delayed { status, after } => {
             // The response is the same whether the delay elapses or the receiver stops.
             drop(tokio::time::timeout(after, stop.cancelled()).await);
             response(status, Body::empty())
         }
-        Answer::Hold(status) => {
+        ScriptedResponse::Hold(status) => {
             tokio::select! {
                 _ = released.wait_for(|released| *released) => response(status, Body::empty()),
                 () = stop.cancelled() => response(503, Body::empty()),
             }
         }
-        Answer::Endless { status, pause } => response(status, endless(pause, stop)),
+        ScriptedResponse::Endless { status, pause } => response(status, endless_body(pause, stop)),
         // A panic in the handler makes the server drop the connection.
-        Answer::HangUp => std::panic::resume_unwind(Box::new("hung up")),
+        ScriptedResponse::HangUp => std::panic::resume_unwind(Box::new("hung up")),
     }
 }
 
@@ -54,7 +54,7 @@ fn response(status: u16, body: Body) -> Response {
     response
 }
 
-fn endless(pause: Duration, stop: CancellationToken) -> Body {
+fn endless_body(pause: Duration, stop: CancellationToken) -> Body {
     let chunks = futures::stream::unfold((), move |()| {
         let stop = stop.clone();
         async move {

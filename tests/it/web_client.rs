@@ -8,13 +8,13 @@ use serde_json::Value;
 
 /// An HTTP client for one node. It sends an API key or a session cookie, if it was given one.
 #[derive(Clone)]
-pub(crate) struct Browser {
+pub(crate) struct WebClient {
     address: SocketAddr,
     key: String,
     cookie: String,
 }
 
-impl Browser {
+impl WebClient {
     pub(crate) fn new(address: SocketAddr, key: &str) -> Self {
         Self {
             address,
@@ -24,9 +24,9 @@ impl Browser {
     }
 
     /// Creates and opens a portal link for the tenant `acme`, and returns a client with the resulting session cookie.
-    pub(crate) async fn portal(&self) -> Self {
+    pub(crate) async fn open_portal(&self) -> Self {
         let link = self
-            .ok("POST tenants/acme/portal-links", r#"{"role":"tenant"}"#)
+            .call_api_ok("POST tenants/acme/portal-links", r#"{"role":"tenant"}"#)
             .await;
         let request = http::request(Method::GET, self.address, link["url"].as_str().unwrap());
         let response = request.send().await.unwrap();
@@ -43,7 +43,7 @@ impl Browser {
     }
 
     /// Calls the API. `call` is the method and the path below `/v1/`.
-    pub(crate) async fn api(&self, call: &str, body: impl ToString) -> (u16, Value) {
+    pub(crate) async fn call_api(&self, call: &str, body: impl ToString) -> (u16, Value) {
         let (method, path) = call.split_once(' ').unwrap();
         let request = http::request(method.parse().unwrap(), self.address, &format!("/v1/{path}"))
             .header("content-type", "application/json")
@@ -53,20 +53,20 @@ impl Browser {
     }
 
     /// Calls the API and expects success.
-    pub(crate) async fn ok(&self, call: &str, body: impl ToString) -> Value {
-        let (status, response) = self.api(call, body).await;
+    pub(crate) async fn call_api_ok(&self, call: &str, body: impl ToString) -> Value {
+        let (status, response) = self.call_api(call, body).await;
         assert_eq!(status, 200, "{call}: {response}");
         response
     }
 
     /// Gets a page of the tenant `acme`.
-    pub(crate) async fn get(&self, page: &str) -> (u16, String) {
+    pub(crate) async fn get_page(&self, page: &str) -> (u16, String) {
         let request = http::request(Method::GET, self.address, &format!("/console/t/acme/{page}"));
         http::send(request.header("cookie", &self.cookie)).await.unwrap()
     }
 
     /// Submits a console form for the tenant `acme`. If two fields have the same name, the later one is used.
-    pub(crate) async fn post(&self, page: &str, fields: &[(String, String)]) -> (u16, String) {
+    pub(crate) async fn post_form(&self, page: &str, fields: &[(String, String)]) -> (u16, String) {
         let mut encoder = reqwest::Url::parse("http://localhost/").unwrap();
         encoder.query_pairs_mut().extend_pairs(fields);
         let request = http::request(Method::POST, self.address, &format!("/console/t/acme/{page}"))

@@ -1,65 +1,70 @@
 //! The console and the portal never send a stored secret to a new address, and never display a secret that was entered.
 
-use harness::behaviour::Behaviour;
-use harness::cluster::Shape;
+use harness::cluster::ClusterOptions;
 use harness::eventually::eventually;
-use harness::receiver::Receiver;
+use harness::receiver::WebhookReceiver;
+use harness::response_script::ResponseScript;
 use serde_json::{Value, json};
 
-use crate::browser::Browser;
-use crate::terminal::has;
-use crate::world::{SOON, World};
+use crate::terminal::assert_contains;
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
+use crate::web_client::WebClient;
 
 const KEY: &str = include_str!("../../adapters/tests/keys/rsa.pem");
 const CERTIFICATE: &str = include_str!("../../adapters/tests/keys/certificate.pem");
 const HANDLER: &str = "function handler(webhook) { webhook.url = 'http://127.0.0.1:2/'; return webhook; }";
 const SAVED: u16 = 303;
 
-struct Shop {
-    world: World,
+struct ConsoleFixture {
+    env: TestEnv,
     /// A client for the API and the operator console. The node requires no API key.
-    console: Browser,
-    portal: Browser,
+    console: WebClient,
+    portal: WebClient,
 }
 
-impl Shop {
-    async fn open() -> Self {
-        let world = World::of(Shape::three().nodes(1)).await;
-        world.api().create_tenant("acme").await.unwrap();
-        let console = Browser::new(world.cluster.http_addresses()[0], "");
-        let portal = console.portal().await;
-        Self {
-            world,
-            console,
-            portal,
-        }
+impl ConsoleFixture {
+    async fn start() -> Self {
+        let env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+        env.api().create_tenant("acme").await.unwrap();
+        let console = WebClient::new(env.cluster.http_addresses()[0], "");
+        let portal = console.open_portal().await;
+        Self { env, console, portal }
     }
 
-    async fn create(&self, id: &str, kind: &str, settings: &Value, credential: &Value) -> Value {
+    async fn create_destination(&self, id: &str, kind: &str, settings: &Value, credential: &Value) -> Value {
         let request =
             json!({ "destination": id, "kind": kind, "settings": settings, "credential": credential });
-        self.console.ok("POST tenants/acme/destinations", request).await
+        self.console
+            .call_api_ok("POST tenants/acme/destinations", request)
+            .await
     }
 
-    async fn stored(&self, id: &str) -> Value {
+    async fn get_destination(&self, id: &str) -> Value {
         let call = format!("GET tenants/acme/destinations/{id}");
-        self.console.ok(&call, "").await["destination"].take()
+        self.console.call_api_ok(&call, "").await["destination"].take()
     }
 
     /// Submits the edit form with these fields changed.
-    async fn edit(&self, browser: &Browser, id: &str, changes: &[(String, String)]) -> (u16, String) {
-        let stored = self.stored(id).await;
-        let mut form = fields("settings.", &stored["settings"]);
+    async fn submit_edit_form(
+        &self,
+        web_client: &WebClient,
+        id: &str,
+        changes: &[(String, String)],
+    ) -> (u16, String) {
+        let stored = self.get_destination(id).await;
+        let mut form = to_form_fields("settings.", &stored["settings"]);
         let others =
             json!({ "version": stored["version"], "retry.window": "24h", "transform": stored["transform"] });
-        form.extend(fields("", &others));
+        form.extend(to_form_fields("", &others));
         form.extend_from_slice(changes);
-        browser.post(&format!("destinations/{id}/edit"), &form).await
+        web_client
+            .post_form(&format!("destinations/{id}/edit"), &form)
+            .await
     }
 }
 
 /// Converts the members of an object to form fields.
-fn fields(prefix: &str, object: &Value) -> Vec<(String, String)> {
+fn to_form_fields(prefix: &str, object: &Value) -> Vec<(String, String)> {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let members = object.as_object().unwrap().iter();
     members
@@ -70,7 +75,7 @@ fn fields(prefix: &str, object: &Value) -> Vec<(String, String)> {
 /// Returns a test case for each destination type: the type's name, settings, a credential, and the changes to the
 /// settings that would send the credential to another address. These destinations have no routes, so nothing is sent to
 /// them.
-fn types() -> Vec<(&'static str, Value, Value, Value)> {
+fn destination_type_cases() -> Vec<(&'static str, Value, Value, Value)> {
     let (url, other) = ("https://127.0.0.1:1/", "https://127.0.0.1:2/");
     let password = json!({ "user": "ann", "password": "typed-secret" });
     let aws = json!({ "access_key_id": "id", "secret_access_key": "typed-secret" });
@@ -117,7 +122,7 @@ fn types() -> Vec<(&'static str, Value, Value, Value)> {
 }
 
 #[track_caller]
-fn shows_no_secret(page: &str) {
+fn assert_no_secret_in(page: &str) {
     let key_line = KEY.lines().nth(1).unwrap();
     let key_part = key_line.split(['+', '/']).max_by_key(|part| part.len()).unwrap();
     assert!(
@@ -127,119 +132,165 @@ fn shows_no_secret(page: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_type_needs_its_secret_again_for_a_new_place() {
-    let shop = Shop::open().await;
-    let kinds = shop.console.ok("GET kinds", "").await;
-    assert_eq!(kinds["kinds"].as_array().unwrap().len(), types().len());
+async fn address_change_requires_reentering_secret() {
+    let fixture = ConsoleFixture::start().await;
+    let kinds = fixture.console.call_api_ok("GET kinds", "").await;
+    assert_eq!(
+        kinds["kinds"].as_array().unwrap().len(),
+        destination_type_cases().len()
+    );
 
-    for (kind, settings, credential, redirects) in types() {
-        shop.create(kind, kind, &settings, &credential).await;
-        let harmless = fields(
+    for (kind, settings, credential, redirects) in destination_type_cases() {
+        fixture
+            .create_destination(kind, kind, &settings, &credential)
+            .await;
+        let harmless = to_form_fields(
             "",
             &json!({ "description": "d", "settings.batch.events": 5, "transform": "data" }),
         );
-        assert_eq!(shop.edit(&shop.portal, kind, &harmless).await.0, SAVED, "{kind}");
+        assert_eq!(
+            fixture.submit_edit_form(&fixture.portal, kind, &harmless).await.0,
+            SAVED,
+            "{kind}"
+        );
 
         for redirect in redirects.as_array().unwrap() {
-            let before = shop.stored(kind).await;
-            let mut changes = fields("settings.", redirect);
-            for browser in [&shop.portal, &shop.console] {
-                let (status, page) = shop.edit(browser, kind, &changes).await;
+            let before = fixture.get_destination(kind).await;
+            let mut changes = to_form_fields("settings.", redirect);
+            for web_client in [&fixture.portal, &fixture.console] {
+                let (status, page) = fixture.submit_edit_form(web_client, kind, &changes).await;
                 assert_eq!(status, 400, "{kind}: {redirect}");
-                has(&page, "Enter it again");
+                assert_contains(&page, "Enter it again");
             }
-            assert_eq!(shop.stored(kind).await["version"], before["version"]);
+            assert_eq!(fixture.get_destination(kind).await["version"], before["version"]);
 
-            changes.extend(fields("credential.", &credential));
-            let (status, page) = shop.edit(&shop.portal, kind, &changes).await;
+            changes.extend(to_form_fields("credential.", &credential));
+            let (status, page) = fixture.submit_edit_form(&fixture.portal, kind, &changes).await;
             assert_eq!(status, SAVED, "{kind}: {redirect}: {page}");
-            assert_ne!(shop.stored(kind).await["settings"], before["settings"]);
+            assert_ne!(
+                fixture.get_destination(kind).await["settings"],
+                before["settings"]
+            );
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_webhook_keeps_its_signing_secrets_and_only_its_headers_are_needed_again() {
-    let shop = Shop::open().await;
-    let other = Receiver::start().await;
-    let settings = json!({ "url": shop.world.receiver.url("/hook") });
-    let plain = shop.create("plain", "webhook", &settings, &json!({})).await;
-    let keyed = shop
-        .create(
+async fn webhook_url_change_needs_only_secret_headers() {
+    let fixture = ConsoleFixture::start().await;
+    let other = WebhookReceiver::start().await;
+    let settings = json!({ "url": fixture.env.receiver.url("/hook") });
+    let plain = fixture
+        .create_destination("plain", "webhook", &settings, &json!({}))
+        .await;
+    let keyed = fixture
+        .create_destination(
             "keyed",
             "webhook",
             &settings,
             &json!({ "headers": { "x-key": "old" } }),
         )
         .await;
-    shop.console
-        .ok("POST tenants/acme/destinations/keyed:rotate", "{}")
+    fixture
+        .console
+        .call_api_ok("POST tenants/acme/destinations/keyed:rotate", "{}")
         .await;
-    let handler = fields("", &json!({ "transform": HANDLER }));
+    let handler = to_form_fields("", &json!({ "transform": HANDLER }));
 
-    assert_eq!(shop.edit(&shop.portal, "keyed", &handler).await.0, 400);
-    assert_eq!(shop.edit(&shop.portal, "plain", &handler).await.0, SAVED);
+    assert_eq!(
+        fixture
+            .submit_edit_form(&fixture.portal, "keyed", &handler)
+            .await
+            .0,
+        400
+    );
+    assert_eq!(
+        fixture
+            .submit_edit_form(&fixture.portal, "plain", &handler)
+            .await
+            .0,
+        SAVED
+    );
     for (id, created, headers) in [("plain", plain, ""), ("keyed", keyed, r#"{"x-key":"new"}"#)] {
         let path = format!("/{id}");
         let credential: Value = serde_json::from_str(created["credential"].as_str().unwrap()).unwrap();
-        other.check(&path, credential["secret"].as_str().unwrap());
+        other.verify_signatures(&path, credential["secret"].as_str().unwrap());
         let changes = json!({ "settings.url": other.url(&path), "credential.headers": headers });
-        assert_eq!(shop.edit(&shop.portal, id, &fields("", &changes)).await.0, SAVED);
-        shop.console
-            .ok(&format!("POST tenants/acme/destinations/{id}:test"), "{}")
+        assert_eq!(
+            fixture
+                .submit_edit_form(&fixture.portal, id, &to_form_fields("", &changes))
+                .await
+                .0,
+            SAVED
+        );
+        fixture
+            .console
+            .call_api_ok(&format!("POST tenants/acme/destinations/{id}:test"), "{}")
             .await;
         assert_eq!(
             other.requests_to(&path)[0].signature,
-            harness::receiver::Signature::Valid
+            harness::receiver::SignatureCheck::Valid
         );
     }
     assert_eq!(other.requests_to("/keyed")[0].headers["x-key"], "new");
 
-    let version = shop.stored("keyed").await["version"].take();
+    let version = fixture.get_destination("keyed").await["version"].take();
     let by_api = json!({ "version": version, "settings": settings });
-    shop.console
-        .ok("PATCH tenants/acme/destinations/keyed", by_api)
+    fixture
+        .console
+        .call_api_ok("PATCH tenants/acme/destinations/keyed", by_api)
         .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_server_gets_only_its_own_password_while_a_destination_moves() {
-    let shop = Shop::open().await;
-    let (old, new) = (&shop.world.receiver, Receiver::start().await);
+async fn passwords_do_not_leak_during_address_change() {
+    let fixture = ConsoleFixture::start().await;
+    let (old, new) = (&fixture.env.receiver, WebhookReceiver::start().await);
     // The new server rejects every password, which makes Pushrail try any previous passwords that it still has.
-    new.script("/", Behaviour::always(401));
+    new.set_script("/", ResponseScript::always(401));
     let settings = json!({ "url": old.url("/"), "table": "t", "batch": { "wait": "0s" } });
-    shop.create(
-        "rows",
-        "clickhouse",
-        &settings,
-        &json!({ "password": "previous" }),
-    )
-    .await;
-    let rotation = json!({ "credential": { "password": "current" } });
-    shop.console
-        .ok("POST tenants/acme/destinations/rows:rotate", rotation)
+    fixture
+        .create_destination(
+            "rows",
+            "clickhouse",
+            &settings,
+            &json!({ "password": "previous" }),
+        )
         .await;
-    shop.world.api().create_route("acme", "**", "rows").await.unwrap();
-    let changes = fields(
+    let rotation = json!({ "credential": { "password": "current" } });
+    fixture
+        .console
+        .call_api_ok("POST tenants/acme/destinations/rows:rotate", rotation)
+        .await;
+    fixture
+        .env
+        .api()
+        .create_route("acme", "**", "rows")
+        .await
+        .unwrap();
+    let changes = to_form_fields(
         "",
         &json!({ "settings.url": new.url("/"), "credential.password": "new" }),
     );
 
     let testing = async {
         loop {
-            shop.console
-                .ok("POST tenants/acme/destinations/rows:test", "{}")
+            fixture
+                .console
+                .call_api_ok("POST tenants/acme/destinations/rows:test", "{}")
                 .await;
         }
     };
     tokio::select! {
-        (status, page) = shop.edit(&shop.portal, "rows", &changes) => assert_eq!(status, SAVED, "{page}"),
+        (status, page) = fixture.submit_edit_form(&fixture.portal, "rows", &changes) => assert_eq!(status, SAVED, "{page}"),
         () = testing => {}
     }
-    shop.console.ok("POST tenants/acme/events?type=a", "{}").await;
-    eventually("the delivery is dead", SOON, || async {
-        let counts = shop.stored("rows").await["counts"].take();
+    fixture
+        .console
+        .call_api_ok("POST tenants/acme/events?type=a", "{}")
+        .await;
+    eventually("the delivery is dead", WAIT_TIMEOUT, || async {
+        let counts = fixture.get_destination("rows").await["counts"].take();
         (counts["dead"] == 1).then_some(()).ok_or(counts.to_string())
     })
     .await;
@@ -252,15 +303,18 @@ async fn each_server_gets_only_its_own_password_while_a_destination_moves() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_page_prints_a_secret_that_was_typed() {
-    let shop = Shop::open().await;
+async fn pages_never_echo_entered_secrets() {
+    let fixture = ConsoleFixture::start().await;
 
-    for (kind, settings, credential, _) in types() {
-        let (add, credential) = (format!("catalogue/{kind}"), fields("credential.", &credential));
+    for (kind, settings, credential, _) in destination_type_cases() {
+        let (add, credential) = (
+            format!("catalogue/{kind}"),
+            to_form_fields("credential.", &credential),
+        );
         for (name, expected) in [("no name", 400), (kind, 200)] {
-            let name = fields("", &json!({ "destination": name, "subscription.patterns": "**" }));
-            let form = [name, fields("settings.", &settings), credential.clone()].concat();
-            let (status, page) = shop.portal.post(&add, &form).await;
+            let name = to_form_fields("", &json!({ "destination": name, "subscription.patterns": "**" }));
+            let form = [name, to_form_fields("settings.", &settings), credential.clone()].concat();
+            let (status, page) = fixture.portal.post_form(&add, &form).await;
             assert_eq!(status, expected, "{page}");
             // The setup steps mention the prefix of a secret, but only in quotes.
             assert_eq!(
@@ -268,21 +322,21 @@ async fn no_page_prints_a_secret_that_was_typed() {
                 kind == "webhook" && status == 200,
                 "{page}"
             );
-            shows_no_secret(&page);
+            assert_no_secret_in(&page);
         }
         let form = [
             credential,
-            fields("", &json!({ "overlap": "never", "try": true })),
+            to_form_fields("", &json!({ "overlap": "never", "try": true })),
         ]
         .concat();
-        shows_no_secret(
-            &shop
+        assert_no_secret_in(
+            &fixture
                 .portal
-                .post(&format!("destinations/{kind}/rotate"), &form)
+                .post_form(&format!("destinations/{kind}/rotate"), &form)
                 .await
                 .1,
         );
-        shows_no_secret(&shop.edit(&shop.portal, kind, &form).await.1);
+        assert_no_secret_in(&fixture.submit_edit_form(&fixture.portal, kind, &form).await.1);
     }
     let postgres = "postgres://ann:typed-secret@127.0.0.1:1/d";
     for (kind, typed) in [
@@ -321,12 +375,27 @@ async fn no_page_prints_a_secret_that_was_typed() {
             json!({ "settings.ca_certificate": format!("{CERTIFICATE}{KEY}") }),
         ),
     ] {
-        let (_, settings, ..) = types().into_iter().find(|one| one.0 == kind).unwrap();
-        let typed = fields("", &typed);
-        let patterns = fields("", &json!({ "subscription.patterns": "**" }));
-        let form = [fields("settings.", &settings), typed.clone(), patterns].concat();
-        shows_no_secret(&shop.portal.post(&format!("catalogue/{kind}"), &form).await.1);
-        shows_no_secret(&shop.edit(&shop.portal, kind, &typed).await.1);
+        let (_, settings, ..) = destination_type_cases()
+            .into_iter()
+            .find(|case| case.0 == kind)
+            .unwrap();
+        let typed = to_form_fields("", &typed);
+        let patterns = to_form_fields("", &json!({ "subscription.patterns": "**" }));
+        let form = [to_form_fields("settings.", &settings), typed.clone(), patterns].concat();
+        assert_no_secret_in(
+            &fixture
+                .portal
+                .post_form(&format!("catalogue/{kind}"), &form)
+                .await
+                .1,
+        );
+        assert_no_secret_in(&fixture.submit_edit_form(&fixture.portal, kind, &typed).await.1);
     }
-    shows_no_secret(&shop.console.ok("GET changes?page_size=100", "").await.to_string());
+    assert_no_secret_in(
+        &fixture
+            .console
+            .call_api_ok("GET changes?page_size=100", "")
+            .await
+            .to_string(),
+    );
 }

@@ -9,33 +9,33 @@ use std::path::{Path, PathBuf};
 
 /// The wall clock of one process.
 #[derive(Clone, Debug)]
-pub struct WallClock {
+pub struct FakeWallClock {
     file: PathBuf,
-    counting_too: bool,
+    fakes_monotonic: bool,
 }
 
-impl WallClock {
+impl FakeWallClock {
     /// Creates a clock with an offset of 0. The offset is stored in `file`.
     pub fn new(file: PathBuf) -> Self {
         let clock = Self {
             file,
-            counting_too: false,
+            fakes_monotonic: false,
         };
-        clock.set(0);
+        clock.set_offset(0);
         clock
     }
 
     /// Creates a clock whose offset also applies to `CLOCK_MONOTONIC`. `CLOCK_BOOTTIME` is not affected, because a node
     /// reads it directly from the kernel and not through `libfaketime`.
-    pub fn with_counting(file: PathBuf) -> Self {
+    pub fn with_monotonic(file: PathBuf) -> Self {
         Self {
-            counting_too: true,
+            fakes_monotonic: true,
             ..Self::new(file)
         }
     }
 
     /// Sets the clock's offset from the real time, in seconds.
-    pub fn set(&self, seconds: i64) {
+    pub fn set_offset(&self, seconds: i64) {
         // Replaces the file atomically, because the process may read it at any time.
         let new = self.file.with_extension("new");
         fs::write(&new, format!("{seconds:+}\n")).expect("write a clock's file");
@@ -45,12 +45,12 @@ impl WallClock {
     /// The environment variables of a process with this clock.
     pub fn environment(&self) -> Vec<(String, String)> {
         let mut pairs = vec![
-            ("LD_PRELOAD", library().display().to_string()),
+            ("LD_PRELOAD", libfaketime_path().display().to_string()),
             ("FAKETIME_TIMESTAMP_FILE", self.file.display().to_string()),
             ("FAKETIME_NO_CACHE", "1".to_owned()),
             ("NO_FAKE_STAT", "1".to_owned()),
         ];
-        if !self.counting_too {
+        if !self.fakes_monotonic {
             pairs.push(("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()));
         }
         let named = pairs.into_iter().map(|(name, value)| (name.to_owned(), value));
@@ -62,7 +62,7 @@ impl WallClock {
 ///
 /// # Panics
 /// If the library is not installed. `tests/run` installs it.
-fn library() -> PathBuf {
+fn libfaketime_path() -> PathBuf {
     let known = fs::read_dir("/usr/lib").expect("list /usr/lib");
     known
         .filter_map(|entry| Some(entry.ok()?.path().join("faketime/libfaketimeMT.so.1")))

@@ -4,21 +4,21 @@
 use std::time::{Duration, Instant};
 
 use futures::future::{BoxFuture, FutureExt, join_all};
-use harness::api_client::{ApiClient, Webhook, linearizable};
-use harness::behaviour::Behaviour;
+use harness::api_client::{ApiClient, WebhookSpec, linearizable};
+use harness::response_script::ResponseScript;
 use pushrail_api::failure::{accepted, reason};
 use pushrail_api::{Accepted, v1};
 use tonic::{Code, Status};
 
-use crate::world::World;
+use crate::test_env::TestEnv;
 
-type Call = BoxFuture<'static, Result<(), Status>>;
+type ConfigCall = BoxFuture<'static, Result<(), Status>>;
 
 /// Returns one call for each type of configuration change. Each call changes a different object.
-fn calls(api: &ApiClient) -> Vec<(&'static str, Call)> {
+fn config_change_calls(api: &ApiClient) -> Vec<(&'static str, ConfigCall)> {
     let name = |number: usize| format!("orders-{number}");
     let (tenants, destinations) = (api.clone(), api.clone());
-    let made = Webhook::new("acme", "made", "http://127.0.0.1:1/");
+    let webhook = WebhookSpec::new("acme", "made", "http://127.0.0.1:1/");
     let (paused, updated, deleted) = (api.clone(), api.clone(), api.clone());
     let routed = api.clone();
     let update = v1::UpdateDestinationRequest {
@@ -41,7 +41,7 @@ fn calls(api: &ApiClient) -> Vec<(&'static str, Call)> {
         ),
         (
             "create a destination",
-            async move { destinations.create_webhook(&made).await.map(drop) }.boxed(),
+            async move { destinations.create_webhook(&webhook).await.map(drop) }.boxed(),
         ),
         (
             "create a route",
@@ -62,13 +62,13 @@ fn calls(api: &ApiClient) -> Vec<(&'static str, Call)> {
     ]
 }
 
-/// Whether the configuration change named `what` was applied.
-async fn happened(api: &ApiClient, what: &str) -> bool {
+/// Whether the configuration change named `change` was applied.
+async fn was_change_applied(api: &ApiClient, change: &str) -> bool {
     let version = |name: &'static str| async move {
         let found = api.destination("acme", name).await;
         found.map(|destination| destination.version)
     };
-    match what {
+    match change {
         "create a tenant" => {
             let request = v1::GetTenantRequest {
                 tenant: "late".to_owned(),
@@ -94,56 +94,55 @@ async fn happened(api: &ApiClient, what: &str) -> bool {
 }
 
 /// Kills all nodes except `alone`, requests each configuration change from that node, and checks its errors.
-async fn left_alone(mut world: World, alone: u64) {
+async fn assert_changes_fail_without_quorum(mut env: TestEnv, alone: u64) {
     for name in ["orders-0", "orders-1", "orders-2"] {
-        world.webhook("acme", name, Behaviour::default()).await;
+        env.create_webhook("acme", name, ResponseScript::default()).await;
     }
-    let others: Vec<u64> = world
-        .cluster
-        .ids()
-        .into_iter()
-        .filter(|id| *id != alone)
-        .collect();
+    let others: Vec<u64> = env.cluster.ids().into_iter().filter(|id| *id != alone).collect();
     for other in &others {
-        world.cluster.kill(*other);
+        env.cluster.kill(*other);
     }
 
-    let api = world.cluster.api(alone);
-    let answers = join_all(calls(&api).into_iter().map(|(what, call)| async move {
-        let asked = Instant::now();
-        (what, call.await, asked.elapsed())
-    }));
-    let answers = answers.await;
+    let api = env.cluster.api(alone);
+    let responses = join_all(
+        config_change_calls(&api)
+            .into_iter()
+            .map(|(change, call)| async move {
+                let requested_at = Instant::now();
+                (change, call.await, requested_at.elapsed())
+            }),
+    );
+    let responses = responses.await;
     for other in others {
-        world.cluster.restart(other);
+        env.cluster.restart(other);
     }
-    world.cluster.ready().await;
+    env.cluster.wait_until_ready().await;
 
-    for (what, answer, took) in answers {
-        let refused = answer.unwrap_err();
-        assert_eq!(refused.code(), Code::Unavailable, "{what}: {refused:?}");
-        assert!(took < Duration::from_millis(5_500), "{what}: {took:?}");
-        assert!(reason(&refused).is_some(), "{what}: {refused:?}");
-        match accepted(&refused) {
-            Some(Accepted::No) => assert!(!happened(&api, what).await, "{what}: {refused:?}"),
+    for (change, response, took) in responses {
+        let rejected = response.unwrap_err();
+        assert_eq!(rejected.code(), Code::Unavailable, "{change}: {rejected:?}");
+        assert!(took < Duration::from_millis(5_500), "{change}: {took:?}");
+        assert!(reason(&rejected).is_some(), "{change}: {rejected:?}");
+        match accepted(&rejected) {
+            Some(Accepted::No) => assert!(!was_change_applied(&api, change).await, "{change}: {rejected:?}"),
             Some(Accepted::Unknown) => {}
-            None => panic!("{what}: nothing is said of acceptance: {refused:?}"),
+            None => panic!("{change}: nothing is said of acceptance: {rejected:?}"),
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_left_alone_refuses_settings_in_time_and_what_it_says_of_them_is_true() {
-    let world = World::three().await;
-    let alone = world.cluster.leader().await;
+async fn leader_without_quorum_rejects_config_changes() {
+    let env = TestEnv::start_three_nodes().await;
+    let alone = env.cluster.leader().await;
 
-    left_alone(world, alone).await;
+    assert_changes_fail_without_quorum(env, alone).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_left_alone_refuses_settings_in_time_and_what_it_says_of_them_is_true() {
-    let world = World::three().await;
-    let alone = world.cluster.follower().await;
+async fn follower_without_quorum_rejects_config_changes() {
+    let env = TestEnv::start_three_nodes().await;
+    let alone = env.cluster.follower().await;
 
-    left_alone(world, alone).await;
+    assert_changes_fail_without_quorum(env, alone).await;
 }
