@@ -73,7 +73,7 @@ pub trait Adapter: Send + Sync {
         &[]
     }
 
-    /// Returns the name of a field whose value in `given` needs data format 3. Older nodes support only format 2. They
+    /// Returns the name of a field whose value needs data format 3. Older nodes support only format 2. They
     /// know the field, but would reject or misread this value.
     fn field_requiring_format_3(&self, _config: &ValidatedConfig) -> Option<&'static str> {
         None

@@ -156,13 +156,13 @@ pub fn format_3_field(spec: &DestinationSpec) -> Option<&'static str> {
     let adapter = find_adapter(&spec.kind)?;
     let settings = Settings::parse(&spec.settings).ok()?;
     let credential = Credential::parse(&spec.credential).ok()?;
-    let is_given = |field: &&str| match field.split_once('.') {
+    let is_set = |field: &&str| match field.split_once('.') {
         Some(("settings", name)) => settings.as_object().contains_key(name),
         Some((_, name)) => credential.as_object().contains_key(name),
         None => false,
     };
     let fields = adapter.format_3_fields().iter().copied();
-    let listed = fields.chain(["settings.forward_trace_context"]).find(is_given);
+    let listed = fields.chain(["settings.forward_trace_context"]).find(is_set);
     if let Some(field) = listed.or_else(|| client_certificate::format_3_field(&credential)) {
         return Some(field);
     }

@@ -193,12 +193,9 @@ pub(crate) fn format_error_chain(error: &dyn std::error::Error) -> String {
     causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
 }
 
-/// Wraps an I/O error. `what` describes the operation that failed.
-pub(crate) fn io_error(what: String, source: io::Error) -> StoreError {
-    StoreError::Io {
-        operation: what,
-        source,
-    }
+/// Wraps an I/O error. `operation` describes the operation that failed.
+pub(crate) fn io_error(operation: String, source: io::Error) -> StoreError {
+    StoreError::Io { operation, source }
 }
 
 /// The cluster could not be formed.

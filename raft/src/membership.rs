@@ -1,4 +1,4 @@
-//! Forms a cluster and reads its membership. `steward.rs` changes the membership.
+//! Forms a cluster and reads its membership. `reconciler.rs` changes the membership.
 
 pub(crate) mod bootstrap;
 pub(crate) mod reconciler;

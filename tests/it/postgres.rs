@@ -209,7 +209,7 @@ async fn repeated_unknown_error_splits_batch_in_order() {
     let failures = attempts.iter().filter(|attempt| attempt.failure.is_some());
     let others: Vec<_> = failures.filter(|attempt| attempt.event != events[70]).collect();
     assert_eq!(
-        others.iter().map(|one| &one.event).collect::<Vec<_>>(),
+        others.iter().map(|other| &other.event).collect::<Vec<_>>(),
         [&events[0]]
     );
     assert_eq!(server.query("SELECT count(*) FROM events"), "70");

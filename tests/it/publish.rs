@@ -97,14 +97,14 @@ async fn batch_returns_one_result_per_event_in_order() {
     assert!(
         violations(&rejected(2))
             .iter()
-            .any(|wrong| wrong.field.ends_with("event_type")),
+            .any(|violation| violation.field.ends_with("event_type")),
         "{:?}",
         rejected(2)
     );
     assert!(
         violations(&rejected(3))
             .iter()
-            .any(|wrong| wrong.field.ends_with("payload")),
+            .any(|violation| violation.field.ends_with("payload")),
         "{:?}",
         rejected(3)
     );

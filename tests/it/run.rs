@@ -155,17 +155,20 @@ fn test_name_selects_matching_binaries() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let script = r#". tests/select.sh; select_tests "$@"; echo "${packages[*]:2}: ${targets[*]}""#;
     for (names, expected) in [
-        ("a_wrong_verb_is_met --no-capture", "-p pushrail-server: --lib"),
         (
-            "a_policy_is_told_in --no-capture a_wrong_verb_is_met",
+            "mistyped_command_gets_suggestion --no-capture",
+            "-p pushrail-server: --lib",
+        ),
+        (
+            "formats_retry_policy_on_one_line --no-capture mistyped_command_gets_suggestion",
             "-p pushrail-core -p pushrail-server: --lib",
         ),
         (
-            "heavy::a_command_of_upkeep_moves",
+            "large_events::retention_command_bounds_deliveries_and_weight",
             "-p pushrail-machine: --test rules",
         ),
         (
-            "a_name_selects_the",
+            "test_name_selects_matching_binaries",
             "-p pushrail-tests -p pushrail-server -p pushrail-jepsen: --test it",
         ),
         ("-E all()", ": --tests"),

@@ -121,12 +121,12 @@ async fn read_destination(client: &Client, tenant: &str) -> Result<ReadOutcome, 
 }
 
 fn to_api_consistency(level: ConsistencyLevel, token: &str) -> v1::Consistency {
-    use v1::consistency::{Level as Wanted, Linearizable, Local};
+    use v1::consistency::{Level as ApiLevel, Linearizable, Local};
     v1::Consistency {
         level: Some(match level {
-            ConsistencyLevel::Local => Wanted::Local(Local {}),
-            ConsistencyLevel::AtLeast => Wanted::AtLeast(token.to_owned()),
-            ConsistencyLevel::Linearizable => Wanted::Linearizable(Linearizable {}),
+            ConsistencyLevel::Local => ApiLevel::Local(Local {}),
+            ConsistencyLevel::AtLeast => ApiLevel::AtLeast(token.to_owned()),
+            ConsistencyLevel::Linearizable => ApiLevel::Linearizable(Linearizable {}),
         }),
     }
 }

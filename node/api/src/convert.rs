@@ -8,10 +8,10 @@ use pushrail_model::time::{self, Span};
 use crate::v1;
 
 /// Converts a stored timestamp to its API form.
-pub fn moment(moment: time::Timestamp) -> Option<Timestamp> {
+pub fn moment(at: time::Timestamp) -> Option<Timestamp> {
     Some(Timestamp {
-        seconds: i64::try_from(moment.0 / 1_000_000).unwrap_or(i64::MAX),
-        nanos: i32::try_from(moment.0 % 1_000_000).unwrap_or_default() * 1000,
+        seconds: i64::try_from(at.0 / 1_000_000).unwrap_or(i64::MAX),
+        nanos: i32::try_from(at.0 % 1_000_000).unwrap_or_default() * 1000,
     })
 }
 

@@ -69,7 +69,7 @@ pub(crate) enum DlqCommand {
     #[command(after_help = REPLAY_EXAMPLES)]
     Replay {
         #[command(flatten)]
-        which: DeadLetterSelection,
+        selection: DeadLetterSelection,
         /// Count the dead letters and show a chart of when they failed, without replaying them. Requires --all
         #[arg(long, requires = "all", conflicts_with_all = ["deliveries", "wait", "request_id"])]
         dry_run: bool,
@@ -80,7 +80,7 @@ pub(crate) enum DlqCommand {
     #[command(after_help = DISCARD_EXAMPLES)]
     Discard {
         #[command(flatten)]
-        which: DeadLetterSelection,
+        selection: DeadLetterSelection,
         #[command(flatten)]
         confirm: ConfirmFlag,
     },
@@ -174,37 +174,51 @@ pub(crate) async fn run(session: &mut Session, command: DlqCommand) -> Result<()
             )
         }
         DlqCommand::Replay {
-            which, dry_run: true, ..
+            selection,
+            dry_run: true,
+            ..
         } => {
             let request = CountDeadLettersRequest {
-                tenant: which.tenant.tenant,
-                destination: which.destination.unwrap_or_default(),
-                cause: i32::from(which.cause.unwrap_or_default()),
+                tenant: selection.tenant.tenant,
+                destination: selection.destination.unwrap_or_default(),
+                cause: i32::from(selection.cause.unwrap_or_default()),
                 ..CountDeadLettersRequest::default()
             };
-            count::count_dead_letters(session, request, which.rate_limit.unwrap_or_default()).await
+            count::count_dead_letters(session, request, selection.rate_limit.unwrap_or_default()).await
         }
-        DlqCommand::Replay { which, rerun, .. } if which.all => {
-            rerun.check_supported(session, &which.tenant.tenant).await?;
-            start_job(session, which, DeadLetterJobKind::Replay, rerun).await
+        DlqCommand::Replay { selection, rerun, .. } if selection.all => {
+            rerun.check_supported(session, &selection.tenant.tenant).await?;
+            start_job(session, selection, DeadLetterJobKind::Replay, rerun).await
         }
-        DlqCommand::Replay { which, rerun, .. } => {
-            rerun.check_supported(session, &which.tenant.tenant).await?;
+        DlqCommand::Replay { selection, rerun, .. } => {
+            rerun.check_supported(session, &selection.tenant.tenant).await?;
             by_id::replay(
                 session,
-                &which.tenant.tenant,
-                which.deliveries,
+                &selection.tenant.tenant,
+                selection.deliveries,
                 rerun,
-                &which.request,
+                &selection.request,
             )
             .await
         }
-        DlqCommand::Discard { which, confirm } => {
+        DlqCommand::Discard { selection, confirm } => {
             confirm.require("discard dead letters")?;
-            if which.all {
-                return start_job(session, which, DeadLetterJobKind::Discard, RerunFlags::default()).await;
+            if selection.all {
+                return start_job(
+                    session,
+                    selection,
+                    DeadLetterJobKind::Discard,
+                    RerunFlags::default(),
+                )
+                .await;
             }
-            by_id::discard(session, &which.tenant.tenant, which.deliveries, &which.request).await
+            by_id::discard(
+                session,
+                &selection.tenant.tenant,
+                selection.deliveries,
+                &selection.request,
+            )
+            .await
         }
         DlqCommand::Jobs(command) => jobs::run(session, command).await,
     }
@@ -383,7 +397,7 @@ mod tests {
     #[derive(Debug, Parser)]
     struct TestCli {
         #[command(flatten)]
-        which: DeadLetterSelection,
+        selection: DeadLetterSelection,
     }
 
     #[test]

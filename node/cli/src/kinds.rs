@@ -53,7 +53,7 @@ pub(crate) struct SetupArgs {
     #[arg(value_parser = parse_text)]
     kind: String,
     #[command(flatten)]
-    given: SettingArgs,
+    setting_args: SettingArgs,
     /// Name of the user that the setup steps create. Use it instead of passing a credential
     #[arg(long, value_parser = parse_text, conflicts_with_all = ["credential_file", "secret_file"])]
     user: Option<String>,
@@ -99,10 +99,10 @@ pub(crate) async fn run(session: &mut Session, command: KindsCommand) -> Result<
 async fn print_setup(session: &Session, setup: SetupArgs) -> Result<(), CliError> {
     let request = SetupKindRequest {
         kind: setup.kind.clone(),
-        settings: setup.given.settings_json(&setup.kind)?,
+        settings: setup.setting_args.settings_json(&setup.kind)?,
         credential: match setup.user {
             Some(user) => json!({ "user": user }).to_string(),
-            None => setup.given.credential_json()?,
+            None => setup.setting_args.credential_json()?,
         },
         tenant_name: setup.tenant.unwrap_or_default(),
         event_type: setup.event_type.unwrap_or_default(),

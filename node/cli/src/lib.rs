@@ -124,13 +124,13 @@ pub fn run(command: ClientCommand) -> Result<(), CliError> {
             Box::pin(event_types::run(session, noun.verb))
         }),
         ClientCommand::Publish(publish) => run_client(publish.connection, |session| {
-            Box::pin(publish::run(session, publish.what))
+            Box::pin(publish::run(session, publish.options))
         }),
         ClientCommand::Events(noun) => run_client(noun.connection, |session| {
             Box::pin(events::run(session, noun.verb))
         }),
         ClientCommand::Listen(listen) => run_client(listen.connection, |session| {
-            Box::pin(listen::run(session, listen.what))
+            Box::pin(listen::run(session, listen.options))
         }),
         ClientCommand::Deliveries(noun) => run_client(noun.connection, |session| {
             Box::pin(deliveries::run(session, noun.verb))
@@ -139,7 +139,7 @@ pub fn run(command: ClientCommand) -> Result<(), CliError> {
             Box::pin(attempts::run(session, noun.verb))
         }),
         ClientCommand::Stats(stats) => run_client(stats.connection, |session| {
-            Box::pin(stats::run(session, stats.what))
+            Box::pin(stats::run(session, stats.options))
         }),
         ClientCommand::Dlq(noun) => {
             run_client(noun.connection, |session| Box::pin(dlq::run(session, noun.verb)))
@@ -232,7 +232,7 @@ mod tests {
         let (connection, work): (_, CommandFn) = if let ClientCommand::Publish(publish) = verb {
             (
                 publish.connection,
-                Box::new(|session| Box::pin(publish::run(session, publish.what))),
+                Box::new(|session| Box::pin(publish::run(session, publish.options))),
             )
         } else if let ClientCommand::Tenants(noun) = verb {
             (

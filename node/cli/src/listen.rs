@@ -39,7 +39,7 @@ Examples:
   pushrail listen --tenant acme --type 'order.*' --since 10m")]
 pub struct ListenArgs {
     #[command(flatten)]
-    pub(crate) what: ListenOptions,
+    pub(crate) options: ListenOptions,
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
 }

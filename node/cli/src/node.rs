@@ -31,7 +31,7 @@ pub(crate) enum NodeCommand {
     /// Move a node's shards and leadership to other nodes. It stays drained until it is resumed or restarted
     Drain {
         #[command(flatten)]
-        which: NodeSelector,
+        selector: NodeSelector,
         /// How long to wait for the drain to finish
         #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = times::parse_nonzero_duration)]
         within: Duration,
@@ -39,7 +39,7 @@ pub(crate) enum NodeCommand {
     /// Put a drained node back into service
     Resume {
         #[command(flatten)]
-        which: NodeSelector,
+        selector: NodeSelector,
     },
 }
 
@@ -53,11 +53,11 @@ pub(crate) struct NodeSelector {
 
 pub(crate) async fn run(session: &mut Session, verb: NodeCommand) -> Result<(), CliError> {
     match verb {
-        NodeCommand::Drain { which, within } => drain(session, which, within).await,
-        NodeCommand::Resume { which } => {
-            let action = || which.describe_action("resume");
+        NodeCommand::Drain { selector, within } => drain(session, selector, within).await,
+        NodeCommand::Resume { selector } => {
+            let action = || selector.describe_action("resume");
             let resume = async |client: Client, node| client.resume_node(ResumeNodeRequest { node }).await;
-            let (_, response) = which.call_node(session, action, resume).await?;
+            let (_, response) = selector.call_node(session, action, resume).await?;
             print_state(session, response.node, "in service", false)
         }
     }

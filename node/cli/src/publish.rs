@@ -35,7 +35,7 @@ Examples:
   pushrail publish --tenant acme --batch-file events.ndjson")]
 pub struct PublishArgs {
     #[command(flatten)]
-    pub(crate) what: PublishOptions,
+    pub(crate) options: PublishOptions,
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
 }
@@ -162,7 +162,7 @@ mod tests {
     #[derive(Debug, Parser)]
     struct TestCli {
         #[command(flatten)]
-        what: PublishOptions,
+        options: PublishOptions,
     }
 
     fn parse_error(line: &[&str]) -> String {

@@ -22,7 +22,7 @@ Examples:
   pushrail stats --since 24h --every 1h")]
 pub struct StatsArgs {
     #[command(flatten)]
-    pub(crate) what: StatsOptions,
+    pub(crate) options: StatsOptions,
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
 }

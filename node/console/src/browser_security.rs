@@ -1,5 +1,5 @@
-//! The console's browser security policy: which origins may submit forms, what pages may load, and which sites may
-//! embed the pages. The functions are pure.
+//! The console's browser security policy: which origins may submit forms (CSRF protection), what pages may load,
+//! and which sites may embed the pages. The functions are pure.
 
 use axum::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, ORIGIN, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,

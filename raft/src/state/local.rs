@@ -113,7 +113,7 @@ impl StoreReader for FailedView {
         Err(self.error())
     }
 
-    fn scan(&self, _table: Table, _range: KeyRange, _visit: &mut RowVisitor<'_>) -> Result<(), StoreError> {
+    fn scan(&self, _table: Table, _range: KeyRange, _request: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         Err(self.error())
     }
 }

@@ -230,7 +230,7 @@ mod tests {
     #[test]
     fn newer_row_is_not_reported_as_damaged() {
         // The first row has an unknown field 99 and no known state, as if a later version had added a delivery state.
-        // The second row has a `place` that is out of range.
+        // The second row has an `index` that is out of range.
         let newer = decode::<pushrail_model::delivery::Delivery>(Bytes::from_static(&[0x9a, 0x06, 0]));
         let damaged =
             decode::<pushrail_model::delivery::Delivery>(Bytes::from_static(&[0x08, 0xff, 0xff, 0xff, 0x7f]));

@@ -98,7 +98,7 @@ pub struct NewEvent {
     pub routing_revision: LogIndex,
     /// The decision of every route, including routes that did not match.
     pub decisions: Vec<RoutingDecision>,
-    /// The selected destinations, without duplicates. A delivery's `place` is its index in this list. A backfill
+    /// The selected destinations, without duplicates. A delivery's `index` is its position in this list. A backfill
     /// appends to the list, and nothing else changes it.
     pub destinations: Vec<DestinationNo>,
     /// The node that received the event.

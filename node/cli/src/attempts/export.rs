@@ -17,7 +17,7 @@ use crate::session::Session;
 #[derive(Debug, Args)]
 pub(crate) struct ExportAttemptsArgs {
     #[command(flatten)]
-    which: AttemptFilters,
+    filters: AttemptFilters,
     /// Only attempts for events of this type
     #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
     event_type: Option<String>,
@@ -29,7 +29,7 @@ pub(super) async fn run(session: &Session, export: ExportAttemptsArgs) -> Result
     let request = ListAttemptsRequest {
         event_type: export.event_type.unwrap_or_default(),
         by_record: true,
-        ..export.which.into_request()
+        ..export.filters.into_request()
     };
     let description = format!("attempts of {}", pushrail_api::json::of(&request));
     let fetch = async |client: &pushrail_api::Client, page_request: export::PageRequest| {

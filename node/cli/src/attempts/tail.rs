@@ -25,7 +25,7 @@ const PAGE_SIZE: u32 = 500;
 #[derive(Debug, Args)]
 pub(crate) struct TailArgs {
     #[command(flatten)]
-    which: AttemptFilters,
+    filters: AttemptFilters,
     /// Only attempts for events of this type
     #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
     event_type: Option<String>,
@@ -47,7 +47,7 @@ pub(super) async fn run(session: &Session, tail: TailArgs) -> Result<(), CliErro
         wait: Some(times::duration_to_proto(std::time::Duration::from_millis(1))),
         page_size: PAGE_SIZE,
         consistency: linearizable(),
-        ..tail.which.into_request()
+        ..tail.filters.into_request()
     };
     follow::run_until_signal(follow_attempts(session, request)).await
 }

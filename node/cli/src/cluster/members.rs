@@ -29,7 +29,7 @@ pub struct MemberArgs {
     #[arg(long, value_name = "NODE=PEER,CLIENT,HTTP", value_parser = parse_member_arg)]
     member: MemberAddresses,
     #[command(flatten)]
-    patience: NoWaitFlag,
+    wait_flag: NoWaitFlag,
 }
 
 /// The member to remove.
@@ -41,7 +41,7 @@ pub struct RemoveArgs {
     #[command(flatten)]
     confirm: ConfirmFlag,
     #[command(flatten)]
-    patience: NoWaitFlag,
+    wait_flag: NoWaitFlag,
 }
 
 /// The member to replace and its successor.
@@ -88,7 +88,7 @@ pub(super) async fn add(session: &mut Session, put: MemberArgs) -> Result<(), Cl
         joins: Some(joins),
         leaves: None,
     };
-    wait_and_report(session, &action, &goal, put.patience, &response.token).await
+    wait_and_report(session, &action, &goal, put.wait_flag, &response.token).await
 }
 
 pub(super) async fn remove(session: &mut Session, remove: RemoveArgs) -> Result<(), CliError> {
@@ -101,7 +101,7 @@ pub(super) async fn remove(session: &mut Session, remove: RemoveArgs) -> Result<
         joins: None,
         leaves: Some(remove.node),
     };
-    wait_and_report(session, &action, &goal, remove.patience, &response.token).await
+    wait_and_report(session, &action, &goal, remove.wait_flag, &response.token).await
 }
 
 pub(super) async fn replace(session: &mut Session, replace: ReplaceArgs) -> Result<(), CliError> {
@@ -118,7 +118,7 @@ pub(super) async fn replace(session: &mut Session, replace: ReplaceArgs) -> Resu
         joins: Some(joins),
         leaves: Some(leaves),
     };
-    wait_and_report(session, &action, &goal, replace.put.patience, &response.token).await
+    wait_and_report(session, &action, &goal, replace.put.wait_flag, &response.token).await
 }
 
 pub(super) async fn update(session: &mut Session, put: MemberArgs) -> Result<(), CliError> {
@@ -132,7 +132,7 @@ pub(super) async fn update(session: &mut Session, put: MemberArgs) -> Result<(),
         session,
         &action,
         &MembershipGoal::AddressesUpdated(put.member),
-        put.patience,
+        put.wait_flag,
         &response.token,
     )
     .await

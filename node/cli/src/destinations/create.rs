@@ -29,7 +29,7 @@ pub(crate) struct CreateArgs {
     #[arg(long, default_value = "webhook", value_parser = parse_text)]
     pub(super) kind: String,
     #[command(flatten)]
-    given: SettingArgs,
+    setting_args: SettingArgs,
     /// Send a test event with these settings, and do not create the destination
     #[arg(long)]
     pub(super) test_only: bool,
@@ -57,11 +57,11 @@ pub(crate) struct CreateArgs {
 impl CreateArgs {
     /// Builds the create request from the flags. The caller adds the request id.
     pub(super) fn build_request(&self) -> Result<CreateDestinationRequest, CliError> {
-        let settings = self.given.settings_json(&self.kind)?;
+        let settings = self.setting_args.settings_json(&self.kind)?;
         if settings == "{}" && self.kind == "webhook" {
             return Err(CliError::usage("create a webhook", "--url is required"));
         }
-        let credential = self.given.credential_json()?;
+        let credential = self.setting_args.credential_json()?;
         Ok(self.fields.apply_to_create(CreateDestinationRequest {
             tenant: self.tenant.tenant.clone(),
             destination: self.destination.clone().unwrap_or_default(),

@@ -283,19 +283,19 @@ impl From<DiscardResult> for ItemResult {
 
 impl From<DeliveryResult> for ItemResult {
     fn from(result: DeliveryResult) -> Self {
-        use delivery_result::Outcome as Came;
+        use delivery_result::Outcome as OutcomeKind;
         Self {
             label: format::again(result.outcome),
             end: match result.outcome() {
-                Came::Started | Came::Underway => ItemOutcome::Succeeded,
-                Came::NotWaiting
-                | Came::Discarded
-                | Came::DestinationRemoved
-                | Came::PayloadGone
-                | Came::KeyNeeded
-                | Came::Cancelled
-                | Came::Excluded => ItemOutcome::NotDead,
-                Came::Unknown | Came::Unspecified => ItemOutcome::Unknown,
+                OutcomeKind::Started | OutcomeKind::Underway => ItemOutcome::Succeeded,
+                OutcomeKind::NotWaiting
+                | OutcomeKind::Discarded
+                | OutcomeKind::DestinationRemoved
+                | OutcomeKind::PayloadGone
+                | OutcomeKind::KeyNeeded
+                | OutcomeKind::Cancelled
+                | OutcomeKind::Excluded => ItemOutcome::NotDead,
+                OutcomeKind::Unknown | OutcomeKind::Unspecified => ItemOutcome::Unknown,
             },
             delivery: result.delivery,
         }

@@ -127,18 +127,19 @@ async fn load_metrics(
         ),
         (
             "Waiting",
-            sum(|one| one.counts.unwrap_or_default().scheduled),
+            sum(|destination| destination.counts.unwrap_or_default().scheduled),
             request.list_url("waiting", &[]),
         ),
         (
             "Dead letters",
-            sum(|one| one.counts.unwrap_or_default().dead),
+            sum(|destination| destination.counts.unwrap_or_default().dead),
             request.list_url("dead-letters", &[]),
         ),
         (
             "Unhealthy destinations",
-            sum(|one| {
-                one.health
+            sum(|destination| {
+                destination
+                    .health
                     .as_ref()
                     .is_some_and(|health| health.status() != HealthStatus::Healthy)
                     .into()

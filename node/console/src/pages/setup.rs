@@ -31,9 +31,9 @@ pub(super) async fn load_steps(
     kind: &str,
     form: &Params,
 ) -> Result<SetupSteps, Status> {
-    let object = |prefix: &str, is_wanted: fn(&str) -> bool| {
+    let object = |prefix: &str, is_requested: fn(&str) -> bool| {
         let members = form.names().filter_map(|path| {
-            let name = path.strip_prefix(prefix).filter(|name| is_wanted(name))?;
+            let name = path.strip_prefix(prefix).filter(|name| is_requested(name))?;
             Some((name.to_owned(), Value::from(form.get(path))))
         });
         Value::Object(members.collect()).to_string()

@@ -66,7 +66,9 @@ pub(crate) enum GrantPurpose {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum GrantSigner {
     /// The grant is not tied to an API key, because the node did not require API keys when it created the grant.
-    Nobody,
+    // Released portal links and sessions contain this name.
+    #[serde(rename = "Nobody")]
+    Anonymous,
     Bootstrap,
     Key(String),
     /// The grant belongs to a person who used single sign-on. A hash of the provider takes the place of a key's hash.

@@ -78,7 +78,7 @@ impl AuthGuard {
         let expires = now.plus(portal.ttl);
         let grant = AccessGrant {
             purpose: GrantPurpose::Link,
-            signer: caller.map_or(GrantSigner::Nobody, signer_for_caller),
+            signer: caller.map_or(GrantSigner::Anonymous, signer_for_caller),
             tenant: Some(portal.tenant.to_string()),
             tenant_created_micros: Some(portal.tenant_created.0),
             writes: portal.writes,
@@ -215,8 +215,8 @@ impl AuthGuard {
     fn verify_signature(&self, token: &str) -> Result<(AccessGrant, Caller), ApiError> {
         let grant = AccessGrant::decode_unverified(token).ok_or(ApiError::KeyInvalid)?;
         let issuer = match &grant.signer {
-            GrantSigner::Nobody if self.is_enabled() => return Err(ApiError::KeyInvalid),
-            GrantSigner::Nobody => Caller {
+            GrantSigner::Anonymous if self.is_enabled() => return Err(ApiError::KeyInvalid),
+            GrantSigner::Anonymous => Caller {
                 name: "anonymous".to_owned(),
                 ..Caller::bootstrap(0)
             },

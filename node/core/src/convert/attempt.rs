@@ -1,7 +1,7 @@
 //! Converts attempts and their failures to API messages.
 
 use pushrail_api::v1;
-use pushrail_model::attempt::{AttemptRecord, BatchRejection as RefusedBatch};
+use pushrail_model::attempt::{AttemptRecord, BatchRejection as StoredRejection};
 use pushrail_model::ids::{AttemptId, DeliveryId, EventId, EventSeq};
 use pushrail_model::outcome::Outcome;
 use pushrail_model::verdict::Verdict;
@@ -90,7 +90,7 @@ pub(crate) fn attempt_to_proto(
     }
 }
 
-fn rejected_batch_to_proto(rejection: &RefusedBatch, id: DeliveryId) -> v1::Refusal {
+fn rejected_batch_to_proto(rejection: &StoredRejection, id: DeliveryId) -> v1::Refusal {
     let observed = &rejection.observed;
     v1::Refusal {
         first_delivery: sibling_delivery_id(id, rejection.first, rejection.destination_index).to_string(),

@@ -1,5 +1,5 @@
-//! Paces deliveries to each destination. It enforces the rate limit and sends only single events as probes while the
-//! destination is failing. This module is part of the queue and is pure.
+//! Each destination's circuit breaker and rate limit. While a destination is failing, the circuit breaker sends only
+//! single events as probes. This module is part of the queue and is pure.
 
 use std::collections::HashMap;
 

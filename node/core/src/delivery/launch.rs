@@ -72,7 +72,7 @@ impl AttemptLauncher {
                 (attempts, returned) = attempt::run_attempts(&context, job, fence_guard) => {
                     guard.returned = returned;
                     guard.result = classify_exchange(&attempts);
-                    guard.delivered = attempts.iter().filter(|one| one.outcome == Outcome::Delivered).count();
+                    guard.delivered = attempts.iter().filter(|attempt| attempt.outcome == Outcome::Delivered).count();
                     guard.timing.took = started_at.elapsed();
                     // Order: drop the guard first, which tells the delivery loop that the request has ended. The loop
                     // must get that message before the message that the attempts are recorded.

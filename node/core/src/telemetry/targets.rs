@@ -18,7 +18,7 @@ const MOVED: &[(&str, &str)] = &[
     ("pushrail_raft::applier", "pushrail_raft::state::applier"),
     ("pushrail_raft::batcher", "pushrail_raft::propose::batcher"),
     ("pushrail_raft::bootstrap", "pushrail_raft::membership::bootstrap"),
-    ("pushrail_raft::clockwatch", "pushrail_raft::tasks::clockwatch"),
+    ("pushrail_raft::clockwatch", "pushrail_raft::tasks::clock_monitor"),
     ("pushrail_raft::disk", "pushrail_raft::tasks::disk"),
     ("pushrail_raft::drain", "pushrail_raft::leadership::drain"),
     ("pushrail_raft::duplicates", "pushrail_raft::peer::duplicates"),
@@ -31,13 +31,41 @@ const MOVED: &[(&str, &str)] = &[
     ("pushrail_raft::log_store", "pushrail_raft::log::store"),
     ("pushrail_raft::peers", "pushrail_raft::peer::connections"),
     ("pushrail_raft::reachability", "pushrail_raft::peer::reachability"),
-    ("pushrail_raft::steward", "pushrail_raft::membership::steward"),
+    ("pushrail_raft::steward", "pushrail_raft::membership::reconciler"),
     ("pushrail_raft::stores", "pushrail_raft::directory::stores"),
-    ("pushrail_raft::timekeeper", "pushrail_raft::time::timekeeper"),
+    ("pushrail_raft::timekeeper", "pushrail_raft::time::leader_clock"),
     ("pushrail_raft::transfer", "pushrail_raft::snapshot::transfer"),
     ("pushrail_raft::trim", "pushrail_raft::tasks::trim"),
     ("pushrail_raft::verifier", "pushrail_raft::tasks::verifier"),
+    (
+        "pushrail_raft::batcher::open",
+        "pushrail_raft::propose::batcher::pending",
+    ),
+    ("pushrail_server::housekeeping", "pushrail_core::gauges"),
+    (
+        "pushrail_server::upkeep::disabled",
+        "pushrail_core::upkeep::auto_disable",
+    ),
     // Paths in version 0.2.0.
+    ("pushrail_core::housekeeping", "pushrail_core::gauges"),
+    (
+        "pushrail_core::upkeep::disabled",
+        "pushrail_core::upkeep::auto_disable",
+    ),
+    (
+        "pushrail_raft::membership::steward",
+        "pushrail_raft::membership::reconciler",
+    ),
+    (
+        "pushrail_raft::propose::batcher::open",
+        "pushrail_raft::propose::batcher::pending",
+    ),
+    (
+        "pushrail_raft::time::timekeeper",
+        "pushrail_raft::time::leader_clock",
+    ),
+    ("pushrail_raft::tls::dial", "pushrail_raft::tls::connect"),
+    ("pushrail_raft::tls::refuse", "pushrail_raft::tls::reject"),
     ("pushrail_raft::directory::disk", "pushrail_raft::tasks::disk"),
     ("pushrail_raft::directory::local", "pushrail_raft::local"),
     ("pushrail_raft::log::trim", "pushrail_raft::tasks::trim"),
@@ -50,7 +78,7 @@ const MOVED: &[(&str, &str)] = &[
     ("pushrail_raft::state::verifier", "pushrail_raft::tasks::verifier"),
     (
         "pushrail_raft::time::clockwatch",
-        "pushrail_raft::tasks::clockwatch",
+        "pushrail_raft::tasks::clock_monitor",
     ),
 ];
 

@@ -98,12 +98,12 @@ fn retention_command_bounds_event_bytes() {
     assert!(
         commands
             .iter()
-            .any(|(one, _)| matches!(one, Command::DropEvents(_)))
+            .any(|(command, _)| matches!(command, Command::DropEvents(_)))
     );
     assert!(
         commands
             .iter()
-            .any(|(one, _)| matches!(one, Command::DropRetained(_)))
+            .any(|(command, _)| matches!(command, Command::DropRetained(_)))
     );
     for (command, events) in &commands {
         let named = bytes.iter().filter(|(seq, _)| events.contains(seq));
@@ -130,7 +130,7 @@ fn retention_command_bounds_deliveries_and_weight() {
     assert!(
         commands
             .iter()
-            .any(|(one, _)| matches!(one, Command::DropRetained(_)))
+            .any(|(command, _)| matches!(command, Command::DropRetained(_)))
     );
     for (command, events) in &commands {
         let deliveries = events.len() * destinations;
