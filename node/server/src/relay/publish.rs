@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
+use pushrail_api::reasons::{self, Reason};
 use pushrail_api::v1::{PublishBatchRequest, publish_result};
 use pushrail_api::{Client, failure};
 use tokio::time::{Instant, timeout_at};
@@ -126,25 +127,27 @@ fn row_outcomes<'a>(rows: &[&'a OutboxRow], result: &CallResult) -> Vec<(&'a Out
 
 /// Decides which rows wait after an error that a retry may fix.
 fn classify_transient_error(row: &OutboxRow, status: &Status) -> RowOutcome {
-    let (tenant, key, error) = (
-        row.event.tenant.clone(),
-        &row.event.ordering_key,
-        describe_status(status),
-    );
-    match failure::reason(status).unwrap_or_default().as_str() {
-        "QUOTA_EXCEEDED" => RowOutcome::Held(HoldScope::Tenant(tenant), failure::retry_after(status), error),
-        "TENANT_NOT_FOUND" | "TENANT_DELETING" | "NOT_ALLOWED" => {
+    let tenant = row.event.tenant.clone();
+    let key = &row.event.ordering_key;
+    let error = describe_status(status);
+    match failure::reason(status).as_deref().and_then(Reason::named) {
+        Some(reasons::QUOTA_EXCEEDED) => {
+            RowOutcome::Held(HoldScope::Tenant(tenant), failure::retry_after(status), error)
+        }
+        Some(reasons::TENANT_NOT_FOUND | reasons::TENANT_DELETING | reasons::NOT_ALLOWED) => {
             RowOutcome::Held(HoldScope::Tenant(tenant), None, error)
         }
-        "NO_QUORUM"
-        | "CLUSTER_NOT_FORMED"
-        | "CLUSTER_RESTORED"
-        | "DISK_RESERVE"
-        | "NODE_STOPPING"
-        | "TLS_REQUIRED"
-        | "API_KEY_REQUIRED"
-        | "API_KEY_INVALID"
-        | "API_KEYS_UNCONFIRMED" => RowOutcome::Unavailable(error),
+        Some(
+            reasons::NO_QUORUM
+            | reasons::CLUSTER_NOT_FORMED
+            | reasons::CLUSTER_RESTORED
+            | reasons::DISK_RESERVE
+            | reasons::NODE_STOPPING
+            | reasons::TLS_REQUIRED
+            | reasons::API_KEY_REQUIRED
+            | reasons::API_KEY_INVALID
+            | reasons::API_KEYS_UNCONFIRMED,
+        ) => RowOutcome::Unavailable(error),
         _ if key.is_empty() => RowOutcome::Held(HoldScope::Row(row.sequence), None, error),
         _ => RowOutcome::Held(HoldScope::Key(tenant, key.clone()), None, error),
     }
@@ -161,6 +164,7 @@ fn describe_status(status: &Status) -> String {
 mod tests {
     use std::collections::HashMap;
 
+    use pushrail_api::reasons::{self, Reason};
     use pushrail_api::v1::NewEvent;
     use tonic_types::{ErrorDetails, StatusExt as _};
 
@@ -209,7 +213,8 @@ mod tests {
 
     #[test]
     fn only_per_event_error_rejects_row() {
-        let (row, invalid) = (row(7, "", 1), status(Code::InvalidArgument, "FIELD_INVALID"));
+        let row = row(7, "", 1);
+        let invalid = status(Code::InvalidArgument, "FIELD_INVALID");
 
         let single = row_outcomes(&[&row], &Ok(vec![Some(invalid.clone())]));
         let whole = row_outcomes(&[&row], &Err(Box::new(invalid)));
