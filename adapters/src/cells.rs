@@ -181,7 +181,8 @@ pub(crate) fn split_type(declared: &str) -> (String, Vec<i32>) {
 
 /// Returns the labels in a type such as `enum('a','b')`. A backslash or a second quote escapes a quote.
 pub(crate) fn parse_enum_labels(declared: &str) -> Vec<String> {
-    let (mut labels, mut rest) = (Vec::new(), declared.chars().peekable());
+    let mut labels = Vec::new();
+    let mut rest = declared.chars().peekable();
     while rest.any(|next| next == '\'') {
         let mut label = String::new();
         while let Some(next) = rest.next() {

@@ -63,9 +63,12 @@ pub(crate) fn to_strict_json(dispatch: &OutgoingEvent<'_>) -> Result<Vec<u8>, Se
 fn has_unpaired_surrogate(json: &str) -> bool {
     let mut chars = json.chars();
     // Yields the code unit of each `\u` escape, and zero for everything else.
-    let units = std::iter::from_fn(|| match chars.next()? == '\\' && chars.next()? == 'u' {
-        true => u16::from_str_radix(&chars.by_ref().take(4).collect::<String>(), 16).ok(),
-        false => Some(0),
+    let units = std::iter::from_fn(|| {
+        if chars.next()? == '\\' && chars.next()? == 'u' {
+            u16::from_str_radix(&chars.by_ref().take(4).collect::<String>(), 16).ok()
+        } else {
+            Some(0)
+        }
     });
     json.contains("\\u") && char::decode_utf16(units).any(|character| character.is_err())
 }

@@ -29,9 +29,10 @@ pub(crate) fn snowflake_stored_name(name: &str) -> String {
     let plain = name
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'$');
-    match plain {
-        true => name.to_uppercase(),
-        false => name.to_owned(),
+    if plain {
+        name.to_uppercase()
+    } else {
+        name.to_owned()
     }
 }
 
@@ -48,9 +49,10 @@ pub(crate) fn json_string(text: &str) -> String {
 /// Quotes an argument for a POSIX shell. An argument without special characters is returned unchanged.
 pub(crate) fn shell_argument(argument: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:@,".contains(&byte);
-    match !argument.is_empty() && argument.bytes().all(is_plain) {
-        true => argument.to_owned(),
-        false => format!("'{}'", argument.replace('\'', r"'\''")),
+    if !argument.is_empty() && argument.bytes().all(is_plain) {
+        argument.to_owned()
+    } else {
+        format!("'{}'", argument.replace('\'', r"'\''"))
     }
 }
 

@@ -97,12 +97,13 @@ pub fn open_with_previous_credentials(
         (Ok(settings), Ok(credential), Ok(previous)) => {
             let trusted =
                 trust::parse_certificates(settings.text(trust::CA_CERTIFICATE.name)).unwrap_or_default();
-            let net = match trusted.is_empty() {
-                true => net.clone(),
-                false => net.with_trusted_certificates(trusted).map_err(|error| {
+            let net = if trusted.is_empty() {
+                net.clone()
+            } else {
+                net.with_trusted_certificates(trusted).map_err(|error| {
                     let field = format!("settings.{}", trust::CA_CERTIFICATE.name);
                     vec![InvalidField::new(field, error.to_string())]
-                })?,
+                })?
             };
             let open = |credential, stored: &Bytes, previous| {
                 let config = ValidatedConfig {

@@ -155,7 +155,8 @@ mod tests {
 
     #[test]
     fn only_listed_statuses_become_transient() {
-        let (spec, settings) = (spec("webhook"), settings("404, 410-429,500"));
+        let spec = spec("webhook");
+        let settings = settings("404, 410-429,500");
         let mut changed = Vec::new();
 
         for status in 100..=999 {
@@ -192,7 +193,8 @@ mod tests {
     fn rule_table_matches_classification() {
         for kind in ["webhook", "cloudevents"] {
             for statuses in ["", "404", "301,410,415,429", "300-999"] {
-                let (spec, settings) = (spec(kind), settings(statuses));
+                let spec = spec(kind);
+                let settings = settings(statuses);
 
                 let table = effective_rules(spec, &settings);
 

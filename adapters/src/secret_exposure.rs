@@ -40,10 +40,8 @@ impl SecretExposure {
         // function can set it, and `load` in `node/scripts/src/handler.rs` rejects a program without that word.
         let has_handler = spec.kind == "webhook" && after.transform.contains("handler");
         let exposes_secrets = |field: &&FieldSpec| {
-            let (old, new) = (
-                field_text(field, old.as_object()),
-                field_text(field, new.as_object()),
-            );
+            let old = field_text(field, old.as_object());
+            let new = field_text(field, new.as_object());
             // If there is a transform, treat every change to the URL as a redirect, because the transform can compute a
             // host from any part of the URL.
             let is_input = has_handler && field.name == "url";

@@ -146,9 +146,12 @@ impl Credential {
     /// must be unset in this credential.
     pub fn contains_all(&self, other: &Self) -> bool {
         let mut fields = other.0.iter();
-        fields.all(|(name, value)| match value.is_null() {
-            true => !self.has_field(name),
-            false => self.0.get(name) == Some(value),
+        fields.all(|(name, value)| {
+            if value.is_null() {
+                !self.has_field(name)
+            } else {
+                self.0.get(name) == Some(value)
+            }
         })
     }
 

@@ -195,9 +195,10 @@ impl DraftReader<'_> {
     /// Like [`Self::table`], for a setting with another name.
     fn table_from_setting(&mut self, setting: &str) -> (String, &'static str) {
         let template = self.setting_or(setting, "events");
-        let note = match template.contains("{type}") {
-            true => " Each event type has its own table, so repeat this for every type that you receive.",
-            false => "",
+        let note = if template.contains("{type}") {
+            " Each event type has its own table, so repeat this for every type that you receive."
+        } else {
+            ""
         };
         let name = template.replace("{type}", &self.event_type.replace('.', "_"));
         (name.replace("{tenant}", self.tenant), note)

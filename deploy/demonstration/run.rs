@@ -130,7 +130,8 @@ async fn publish_and_kill_leader(cluster: &mut Cluster) -> Result<PublishSummary
     wait_for_acks(&load, EVENTS, &mut progress).await;
     progress.finish();
 
-    let (started_at, repeats) = (load.started_at(), load.retry_count());
+    let started_at = load.started_at();
+    let repeats = load.retry_count();
     let acknowledged = load.finish(STEP_TIMEOUT).await?;
     Ok(PublishSummary {
         acknowledged,

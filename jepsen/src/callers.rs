@@ -22,7 +22,8 @@ pub struct CallerInfo {
 impl CallerInfo {
     /// Returns the client's process ID, if it can be determined.
     pub async fn process_id(&self) -> Option<u32> {
-        let (address, local_address) = (self.address, self.local_address);
+        let address = self.address;
+        let local_address = self.local_address;
         let lookup = || async move {
             let task = tokio::task::spawn_blocking(move || find_connection_owner(address, local_address?));
             task.await.ok().flatten()

@@ -274,7 +274,8 @@ fn create_run_directory(requested: Option<PathBuf>, seed: u64) -> Result<PathBuf
 fn resolve_binaries(
     binary_args: [(&str, Option<PathBuf>); 2],
 ) -> Result<(Vec<PathBuf>, Vec<String>), String> {
-    let (mut programs, mut flags) = (Vec::new(), Vec::new());
+    let mut programs = Vec::new();
+    let mut flags = Vec::new();
     if let [(_, None), _] = binary_args {
         let sibling = process::find_sibling_binary("pushrail");
         programs

@@ -288,7 +288,8 @@ impl Cluster {
     /// owner.
     pub async fn wait_until_caught_up(&self) -> Result<(), WaitError> {
         let level = poll_while_progressing(self.wait_limits(), |_| async {
-            let (expected, failed) = (self.ids(), self.failed_nodes().clone());
+            let expected = self.ids();
+            let failed = self.failed_nodes().clone();
             if expected.len() <= failed.len() {
                 let reason = format!("nodes {failed:?} exited unexpectedly, and no majority is left");
                 return Ok(PollResult::Done(Err(WaitError::Stalled(reason))));

@@ -97,7 +97,8 @@ impl RunContext {
     pub fn progress_line(&self) -> String {
         let phase = self.phase.lock().unwrap_or_else(PoisonError::into_inner).clone();
         phase.unwrap_or_else(|| {
-            let (published, accepted) = (self.published_count(), self.receiver.accepted_count());
+            let published = self.published_count();
+            let accepted = self.receiver.accepted_count();
             format!("{published} events acknowledged, {accepted} accepted by receivers")
         })
     }

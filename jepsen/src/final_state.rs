@@ -97,15 +97,14 @@ async fn wait_for_empty_backlog(context: &RunContext, time: Duration) -> Result<
         if waiting.is_empty() {
             return Ok(PollResult::Done(()));
         }
-        let (pending, accepted) = (
-            waiting.iter().map(|(number, _)| number).sum::<usize>(),
-            context.receiver.accepted_count(),
-        );
+        let pending = waiting.iter().map(|(number, _)| number).sum::<usize>();
+        let accepted = context.receiver.accepted_count();
         let mut line = format!(
             "waiting for deliveries to finish: {pending} pending, {accepted} events accepted by receivers"
         );
         if stalled > STALL_NOTICE_AFTER {
-            let (stalled, limit) = (stalled.as_secs(), timeout.stall.as_secs());
+            let stalled = stalled.as_secs();
+            let limit = timeout.stall.as_secs();
             line.push_str(&format!(
                 "; no progress for {stalled} s, giving up after {limit} s without progress"
             ));

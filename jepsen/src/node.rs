@@ -213,7 +213,8 @@ impl Node {
     /// history and returns how the process ended.
     pub fn check_unexpected_exit(&mut self) -> Option<ProcessExit> {
         let (process, started_at) = self.process.as_mut()?;
-        let (status, started_at) = (process.exit_status()?, *started_at);
+        let status = process.exit_status()?;
+        let started_at = *started_at;
         self.process = None;
         let removed = status
             .code()

@@ -226,7 +226,8 @@ impl InboundLinks {
     /// Waits until the link from process `from` is not cut. The process's node is looked up on every check, because a
     /// process may connect before it is registered as a node.
     async fn wait_until_open(&mut self, from: Option<u32>) {
-        let (plan, to) = (Arc::clone(&self.plan), self.to);
+        let plan = Arc::clone(&self.plan);
+        let to = self.to;
         let cut = || {
             let plan = plan.lock().unwrap_or_else(PoisonError::into_inner);
             let from = from.and_then(|pid| plan.pids.get(&pid));

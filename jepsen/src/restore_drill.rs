@@ -53,7 +53,8 @@ impl<'a> RestoreDrill<'a> {
     pub(crate) async fn restore(&self) -> Result<RestoredData, RestoreError> {
         let ports = [(); 3].map(|()| ReservedPort::reserve());
         let [peer, client, http] = ports.each_ref().map(|port| port.address().to_string());
-        let (data, member) = (self.data_path("node"), format!("1={peer},{client},{http}"));
+        let data = self.data_path("node");
+        let member = format!("1={peer},{client},{http}");
         match fs::remove_dir_all(&data) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(inconclusive_error(error)),
             Ok(()) | Err(_) => {}

@@ -88,8 +88,10 @@ pub async fn run(options: &RunOptions) -> Result<(), String> {
     let stop = CancellationToken::new();
     let mut workloads = JoinSet::new();
     for workload in &options.workloads {
-        let (workload, context) = (Arc::clone(workload), Arc::clone(&context));
-        let (rng, stop) = (SeededRng::new(options.seed, workload.name()), stop.clone());
+        let workload = Arc::clone(workload);
+        let context = Arc::clone(&context);
+        let rng = SeededRng::new(options.seed, workload.name());
+        let stop = stop.clone();
         workloads.spawn(async move { workload.run(context, rng, stop).await });
     }
     let started_at = recorder.now();
@@ -212,7 +214,8 @@ async fn inject_faults(context: &RunContext, options: &RunOptions) -> Result<(),
         } else {
             queue.pop_if(|next| !next.is_exclusive())
         };
-        let (mut own, mut other) = (rng.fork(), rng.fork());
+        let mut own = rng.fork();
+        let mut other = rng.fork();
         let (first_result, second_result) = tokio::join!(first.inject(context, &mut own), async {
             match &second {
                 Some(second) => second.inject(context, &mut other).await,

@@ -41,7 +41,8 @@ pub struct PowerCutLoss {
 impl FaultShim {
     /// Writes the library and its control files to this directory.
     pub fn new(directory: &Path) -> io::Result<Self> {
-        let (library, controls) = (directory.join("shim.so"), directory.join("controls"));
+        let library = directory.join("shim.so");
+        let controls = directory.join("controls");
         let synced = directory.join("synced");
         fs::write(&library, LIBRARY)?;
         File::create(&synced)?;
@@ -127,7 +128,8 @@ impl FaultShim {
 
 /// Returns all files under a directory, recursively.
 pub fn list_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
-    let (mut left, mut found) = (vec![directory.to_owned()], Vec::new());
+    let mut left = vec![directory.to_owned()];
+    let mut found = Vec::new();
     while let Some(next) = left.pop() {
         for entry in fs::read_dir(next)? {
             let entry = entry?;
@@ -165,10 +167,8 @@ mod tests {
 
         shim.cut_power(&data, &mut SeededRng::new(1, "")).unwrap();
 
-        let (a, b) = (
-            fs::read(data.join("a")).unwrap(),
-            fs::read(data.join("b")).unwrap(),
-        );
+        let a = fs::read(data.join("a")).unwrap();
+        let b = fs::read(data.join("b")).unwrap();
         assert!(a.starts_with(b"synced") && a.len() < 11, "{a:?}");
         assert!(b.len() < 4, "{b:?}");
     }
@@ -186,7 +186,8 @@ mod tests {
             .unwrap();
         shim.fill_disk(true).unwrap();
 
-        let (year, full) = (run("date +%Y"), run("fallocate -l 10 c"));
+        let year = run("date +%Y");
+        let full = run("fallocate -l 10 c");
 
         let year: u32 = String::from_utf8_lossy(&year.stdout).trim().parse().unwrap();
         assert!(year > 2050, "{year}");

@@ -74,7 +74,8 @@ fn measure_restarts() {
             .unwrap();
         node.kill().unwrap();
         node.wait().unwrap();
-        let (log, all) = (disk_usage_bytes(&data.join("log")), disk_usage_bytes(&data));
+        let log = disk_usage_bytes(&data.join("log"));
+        let all = disk_usage_bytes(&data);
         println!(
             "{} {:>9.1} {:>9.1}",
             stdout.trim_end(),
@@ -98,8 +99,10 @@ async fn run_node(data: &Path, target_index: u64) {
         ..NodeAddresses::default()
     };
     replica.init(BTreeMap::from([(NODE, addresses)])).await.unwrap();
-    let (start, started) = (started_at.elapsed(), resident_memory_mib());
-    let (started_at, first) = (Instant::now(), replica.status().committed.0);
+    let start = started_at.elapsed();
+    let started = resident_memory_mib();
+    let started_at = Instant::now();
+    let first = replica.status().committed.0;
     let mut proposers = JoinSet::new();
     for _ in 0..PROPOSERS {
         let replica = replica.clone();
@@ -133,7 +136,9 @@ fn resident_memory_mib() -> f64 {
 
 /// Returns a directory's disk usage. A file with several hard links counts once.
 fn disk_usage_bytes(root: &Path) -> u64 {
-    let (mut pending, mut seen, mut bytes) = (vec![root.to_path_buf()], BTreeSet::new(), 0);
+    let mut pending = vec![root.to_path_buf()];
+    let mut seen = BTreeSet::new();
+    let mut bytes = 0;
     while let Some(dir) = pending.pop() {
         for entry in fs::read_dir(dir).unwrap() {
             let entry = entry.unwrap();

@@ -52,7 +52,8 @@ pub(crate) fn is_reserve_reached(
         .clone()
         .filter(|(disk, _)| disk.is_some_and(DiskSpace::is_low))
         .count();
-    let (with_room, half) = (recent.count() - low, (reports.len() + unreported) / 2);
+    let with_room = recent.count() - low;
+    let half = (reports.len() + unreported) / 2;
     if with_room > half {
         Some(false)
     } else if low > 0 && with_room + unreported <= half {

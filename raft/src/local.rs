@@ -199,7 +199,8 @@ impl DataDir {
     /// Performs the first of the two steps that create a data directory: writes an identity record marked as
     /// incomplete, then creates the other files.
     fn create(root: &Path, node: NodeId, lock: File) -> Result<Self, StartError> {
-        let (boot, directory) = (initial_boot_number(), rand::random());
+        let boot = initial_boot_number();
+        let directory = rand::random();
         let dir = Self {
             root: root.to_path_buf(),
             identity: DirIdentity {

@@ -197,8 +197,11 @@ impl PeerConnection {
         let mut client = self.client(self.purpose)?;
         let sent = Arc::new(AtomicU64::new(0));
         let outbound = {
-            let (sent, peers, target) = (Arc::clone(&sent), Arc::clone(&self.peers), self.target);
-            let (log, mut last) = (self.log.clone(), None);
+            let sent = Arc::clone(&sent);
+            let peers = Arc::clone(&self.peers);
+            let target = self.target;
+            let log = self.log.clone();
+            let mut last = None;
             input
                 .take_while(move |_| std::future::ready(peers.filter_allows(target)))
                 .map(move |request| {
@@ -325,7 +328,8 @@ impl NetVote<TypeConfig> for PeerConnection {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         self.check_may_campaign()?;
-        let (time, message) = (option.soft_ttl(), calls::vote_request_to_proto(&rpc));
+        let time = option.soft_ttl();
+        let message = calls::vote_request_to_proto(&rpc);
         let call = |mut client: PeerClient<PeerChannel>, request| async move { client.vote(request).await };
         let response = self.call_unary(RPCTypes::Vote, time, message, call).await?;
         calls::vote_response_from_proto(response).map_err(malformed_response_error)
@@ -337,7 +341,8 @@ impl NetVote<TypeConfig> for PeerConnection {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         self.check_may_campaign()?;
-        let (time, message) = (option.soft_ttl(), calls::vote_request_to_proto(&rpc));
+        let time = option.soft_ttl();
+        let message = calls::vote_request_to_proto(&rpc);
         let call =
             |mut client: PeerClient<PeerChannel>, request| async move { client.pre_vote(request).await };
         let response = self.call_unary(RPCTypes::Vote, time, message, call).await?;

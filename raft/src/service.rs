@@ -86,7 +86,8 @@ impl PeerService {
         request: Result<proto::AppendRequest, Status>,
     ) -> Result<proto::AppendResponse, Status> {
         let request = request?;
-        let (sequence, previous_sum) = (request.sequence, request.previous_sum);
+        let sequence = request.sequence;
+        let previous_sum = request.previous_sum;
         let request = calls::append_request_from_proto(request).map_err(malformed_status)?;
         let previous = request.prev_log_id;
         if !self.history.check_append(&request, previous_sum) {
@@ -146,7 +147,8 @@ impl Peer for PeerService {
         request: Request<Streaming<proto::AppendRequest>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
         let headers = self.peers.validate_request(request.metadata())?;
-        let (history, gate) = (self.history.clone(), Arc::clone(self.receiver.append_lock()));
+        let history = self.history.clone();
+        let gate = Arc::clone(self.receiver.append_lock());
         // A malformed message ends the stream. The leader then resumes from this node's last known position.
         let requests = self
             .validated_stream(headers, request.into_inner())

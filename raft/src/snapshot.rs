@@ -158,7 +158,8 @@ impl SnapshotStore {
     /// Marks the download as complete once all its files are synced. From now on it will be installed, even if the
     /// process restarts first.
     pub(crate) fn finish_download(&self) -> Result<Snapshot, StoreError> {
-        let (downloading_dir, downloaded_dir) = (self.downloading_dir(), self.downloaded_dir());
+        let downloading_dir = self.downloading_dir();
+        let downloaded_dir = self.downloaded_dir();
         let meta = read_checkpoint_meta(&downloading_dir)?;
         let name = || {
             sync_dir(&downloading_dir)?;

@@ -122,7 +122,8 @@ impl ReplicaComponents {
             })?;
         let hints = HintSender::default();
         let opened = {
-            let (config, hints) = (config.clone(), hints.clone());
+            let config = config.clone();
+            let hints = hints.clone();
             core.spawn_blocking(move || NodeStores::open(&config.data_dir, config.node, config.scrub, hints))
                 .await
                 .map_err(|error| StartError::Core(error.to_string()))??
@@ -137,7 +138,8 @@ impl ReplicaComponents {
         if opened.dir.can_vote() {
             peers.allow_voting();
         }
-        let (mut log, mut machine) = (opened.log.clone(), opened.machine);
+        let mut log = opened.log.clone();
+        let mut machine = opened.machine;
         let snapshots = machine.snapshots().clone();
         let start_error = |error: &dyn std::fmt::Display| {
             // Prefer the error from the log or the state, which is more specific than the Raft core's.

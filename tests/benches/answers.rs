@@ -253,7 +253,8 @@ async fn publish_steadily(api: ApiClient) {
 }
 
 async fn run_query(api: &ApiClient, query: &str, event: &str) -> Result<(), Status> {
-    let (tenant, consistency) = (String::from("acme"), Some(local_consistency()));
+    let tenant = String::from("acme");
+    let consistency = Some(local_consistency());
     let attempts = v1::ListAttemptsRequest {
         tenant: tenant.clone(),
         consistency: consistency.clone(),

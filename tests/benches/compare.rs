@@ -66,10 +66,8 @@ fn main() {
 }
 
 fn run_workload(program: &Path, arguments: &str) -> Value {
-    let (time, extra) = (
-        var("TIME").unwrap_or("10s".to_owned()),
-        var("EXTRA").unwrap_or_default(),
-    );
+    let time = var("TIME").unwrap_or("10s".to_owned());
+    let extra = var("EXTRA").unwrap_or_default();
     let output = Command::new(pushrail_binary())
         .args(
             format!("bench {arguments} {extra} --nodes 3 --json --time {time} --program").split_whitespace(),

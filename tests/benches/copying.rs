@@ -124,11 +124,9 @@ async fn measure_rates<F: Future<Output = bool>>(
     reads: &AtomicU64,
     should_continue: impl Fn() -> F,
 ) -> (f64, f64) {
-    let (published, read, started_at) = (
-        load.acknowledged_count(),
-        reads.load(Ordering::Relaxed),
-        Instant::now(),
-    );
+    let published = load.acknowledged_count();
+    let read = reads.load(Ordering::Relaxed);
+    let started_at = Instant::now();
     eventually("enough was measured", LONG, || async {
         let over = started_at.elapsed() >= DURATION_MIN && !should_continue().await;
         over.then_some(()).ok_or(String::new())

@@ -29,10 +29,8 @@ fn main() -> ExitCode {
     println!("{:>10} {:>10} {:>10} {:>8}", "", "alone/ms", "beside/ms", "ratio");
     let mut ratios = Vec::new();
     for percent in [50, 90, 99] {
-        let (alone, contended) = (
-            measured.alone.percentile(percent),
-            measured.contended.percentile(percent),
-        );
+        let alone = measured.alone.percentile(percent);
+        let contended = measured.contended.percentile(percent);
         let ratio = contended.as_secs_f64() / alone.as_secs_f64().max(f64::EPSILON);
         println!(
             "{:>10} {:>10.2} {:>10.2} {ratio:>8.2}",

@@ -38,7 +38,8 @@ fn main() {
 
 async fn run_benchmark() {
     let number = |name, default| std::env::var(name).map_or(default, |number| number.parse().unwrap());
-    let (events, callers) = (number("EVENTS", 5_000), number("CALLERS", 32));
+    let events = number("EVENTS", 5_000);
+    let callers = number("CALLERS", 32);
     let mut cluster = Cluster::start_three_nodes().await;
     cluster.api(1).create_tenant("acme").await.unwrap();
     let ids = cluster.ids();
@@ -72,7 +73,8 @@ async fn measure_rate(publisher: &PublishClient, round: usize, events: usize, ca
     let next = Arc::new(AtomicUsize::new(0));
     let started_at = Instant::now();
     let callers = (0..callers).map(|_| {
-        let (publisher, next) = (publisher.clone(), Arc::clone(&next));
+        let publisher = publisher.clone();
+        let next = Arc::clone(&next);
         tokio::spawn(async move {
             loop {
                 let number = next.fetch_add(1, Ordering::Relaxed);

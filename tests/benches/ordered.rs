@@ -27,7 +27,8 @@ async fn main() {
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }
-    let (server, receiver) = (PostgresServer::start().await, WebhookReceiver::start().await);
+    let server = PostgresServer::start().await;
+    let receiver = WebhookReceiver::start().await;
     server.query(
         "CREATE TABLE events (event_id text PRIMARY KEY, event_type text, accepted_at timestamptz, payload text); \
          GRANT INSERT, SELECT ON events TO pushrail",

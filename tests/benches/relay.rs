@@ -32,10 +32,8 @@ async fn main() {
     let mut ratios = Vec::new();
     println!("{:>6} {:>9} {:>9}", "round", "bench/s", "relay/s");
     for round in 0..ROUNDS {
-        let (direct, relayed) = (
-            measure_batch_publish_rate().await,
-            measure_relay_rate(&server, events).await,
-        );
+        let direct = measure_batch_publish_rate().await;
+        let relayed = measure_relay_rate(&server, events).await;
         println!("{round:>6} {direct:>9.0} {relayed:>9.0}");
         ratios.push(relayed / direct);
     }
@@ -68,7 +66,8 @@ async fn measure_relay_rate(server: &PostgresServer, events: u32) -> f64 {
          left(md5(n || '.' || word), 16), ''), 1022) || '\"' FROM generate_series(1, 25) AS word) \
          FROM generate_series(1, {events}) AS n; CHECKPOINT"
     ));
-    let (mut cluster, receiver) = (Cluster::start_three_nodes().await, WebhookReceiver::start().await);
+    let mut cluster = Cluster::start_three_nodes().await;
+    let receiver = WebhookReceiver::start().await;
     let api = cluster.api(1);
     api.create_tenant("acme").await.unwrap();
     api.create_webhook(&WebhookSpec::new("acme", "hook", &receiver.url("/hook")))

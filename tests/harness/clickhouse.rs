@@ -29,7 +29,8 @@ impl ClickHouseServer {
     /// # Panics
     /// If the server is not installed. `tests/run` installs it.
     pub async fn start() -> Self {
-        let (http, tcp) = (ReservedPort::reserve(), ReservedPort::reserve());
+        let http = ReservedPort::reserve();
+        let tcp = ReservedPort::reserve();
         let directory = tempfile::tempdir().expect("a temporary directory");
         let at = directory.path().display();
         let config = format!(

@@ -210,9 +210,10 @@ impl Cluster {
         eventually("the node has its share of the shards", READY_TIMEOUT, || async {
             let status = apis[0].status().await.map_err(|status| status.to_string())?;
             let member = status.members.iter().find(|member| member_id(member) == id);
-            match member.is_some_and(|member| member.shards_owned >= share) {
-                true => Ok(()),
-                false => Err(format_status(&status)),
+            if member.is_some_and(|member| member.shards_owned >= share) {
+                Ok(())
+            } else {
+                Err(format_status(&status))
             }
         })
         .await;

@@ -277,9 +277,10 @@ async fn handle_request(
     body: Bytes,
 ) -> Response {
     let path = uri.path().to_owned();
-    let sender = match shared.records_senders.load(Ordering::Relaxed) {
-        true => sender.process_id().await,
-        false => None,
+    let sender = if shared.records_senders.load(Ordering::Relaxed) {
+        sender.process_id().await
+    } else {
+        None
     };
     let (index, response) = shared.record_request(method, &path, headers, body, sender);
     let _open = OpenRequestGuard {

@@ -30,7 +30,8 @@ pub fn create_outbox(server: &PostgresServer) {
 impl RelayProcess {
     /// Starts a relay that verifies the database's certificate and knows all nodes. `api_key` may be empty.
     pub fn start(server: &PostgresServer, cluster: &mut Cluster, api_key: &str) -> Self {
-        let (directory, port) = (cluster.directory(), ReservedPort::reserve());
+        let directory = cluster.directory();
+        let port = ReservedPort::reserve();
         let name = format!("relay-{}", port.address().port());
         let certificate = directory.join(format!("{name}.pem"));
         std::fs::write(&certificate, server.certificate()).unwrap();
@@ -60,9 +61,10 @@ impl RelayProcess {
     pub async fn wait_for_health(&self, status: u16, body: &str) {
         eventually(body, Duration::from_secs(60), || async {
             let response = http::get(self.port.address(), "/healthz").await?;
-            match response.0 == status && response.1.trim() == body {
-                true => Ok(()),
-                false => Err(format!("{response:?}")),
+            if response.0 == status && response.1.trim() == body {
+                Ok(())
+            } else {
+                Err(format!("{response:?}"))
             }
         })
         .await;

@@ -43,7 +43,8 @@ impl ThreadPauseGuard {
         let tracer_dir = PathBuf::from(format!("/proc/{}", tracer.pid()));
         let polls = Cell::new(0);
         eventually("the thread is traced", Duration::from_secs(10), || async {
-            let (thread, tracer) = (read_proc_status(&task)?, read_proc_status(&tracer_dir)?);
+            let thread = read_proc_status(&task)?;
+            let tracer = read_proc_status(&tracer_dir)?;
             let is_sleeping = |status: &str| status.contains("State:\tS");
             let traced = !thread.contains("TracerPid:\t0\n");
             polls.set(if traced && is_sleeping(&thread) && is_sleeping(&tracer) {

@@ -160,7 +160,8 @@ async fn keys_are_limited_to_their_tenant_and_role() {
             assert_ne!(own, 401, "{label}: {response}");
             if access != Access::Anybody && !tenant.is_empty() {
                 // The response is the same for a tenant that exists and for one that does not.
-                let (existing, missing) = (call_for("globex").await, call_for("initech").await);
+                let existing = call_for("globex").await;
+                let missing = call_for("initech").await;
                 assert_eq!(existing, missing, "{label}");
                 assert_eq!(existing.0, 403, "{label}: {}", existing.1);
             }

@@ -36,7 +36,8 @@ async fn peers_recover_from_stale_dns_with_tls() {
 async fn assert_recovers_from_stale_dns(options: ClusterOptions) {
     let mut cluster = Cluster::new_unstarted(options.with_setting(SHORT_LOG)).await;
     let mut request = cluster.init_request();
-    let (mut names, mut real) = (BTreeMap::new(), BTreeMap::new());
+    let mut names = BTreeMap::new();
+    let mut real = BTreeMap::new();
     for member in &mut request.members {
         let address = cluster.node(member.node).peer_address();
         let name = FakeDnsProxy::start(address).await;
@@ -66,7 +67,8 @@ async fn assert_recovers_from_stale_dns(options: ClusterOptions) {
     // Point two addresses at the wrong node, one after the other. First, the heartbeats, entries and snapshot that the
     // leader sends to a follower reach the wrong node. Then the lease requests and proposals that this follower sends
     // to the leader reach the wrong node.
-    let (leader, away) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let away = cluster.follower().await;
     let third = 6 - leader - away;
     names[&away].set_target(real[&third]);
     cluster.kill(away);

@@ -87,7 +87,8 @@ async fn assert_dedupes_and_fails_over(folder: &Path, send: &str) {
     let hook = env
         .create_webhook("acme", "order", ResponseScript::default())
         .await;
-    let (mut servers, mut http_servers) = (Vec::new(), Vec::new());
+    let mut servers = Vec::new();
+    let mut http_servers = Vec::new();
     for id in env.cluster.ids() {
         servers.push(env.cluster.node(id).client_address().to_string());
         http_servers.push(env.cluster.node(id).http_address().to_string());

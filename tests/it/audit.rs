@@ -112,9 +112,10 @@ async fn attempt_tail_and_export_survive_node_crash() {
     assert_eq!(once.len(), exported.len());
     let followed = eventually("the last attempt is shown", WAIT_TIMEOUT, || async {
         let shown = attempts();
-        match shown.last() == exported.last() {
-            true => Ok(shown),
-            false => Err(format!("{} of {}", shown.len(), exported.len())),
+        if shown.last() == exported.last() {
+            Ok(shown)
+        } else {
+            Err(format!("{} of {}", shown.len(), exported.len()))
         }
     })
     .await;
@@ -150,10 +151,8 @@ async fn change_export_verification_finds_tampering() {
     let without: String = without.map(|(_, line)| format!("{line}\n")).collect();
     std::fs::write(workspace.home.join("shorter"), without).unwrap();
 
-    let (altered, shorter) = (
-        workspace.run("changes verify altered"),
-        workspace.run("changes verify shorter"),
-    );
+    let altered = workspace.run("changes verify altered");
+    let shorter = workspace.run("changes verify shorter");
     assert!(
         altered.0 == Some(1) && altered.1.contains("was altered"),
         "{altered:?}"

@@ -42,7 +42,8 @@ impl AuthenticatedNode {
         node.add_setting("auth.required=on".to_owned());
         node.add_setting(format!("auth.bootstrap_key_file={}", key_file.path().display()));
         node.kill();
-        let (pid, address) = (node.start(), node.http_address());
+        let pid = node.start();
+        let address = node.http_address();
         eventually("the node is ready", WAIT_TIMEOUT, || async {
             let (status, reason) = http::get(address, "/readyz").await?;
             (status == 200).then_some(()).ok_or(reason)
@@ -60,7 +61,8 @@ impl AuthenticatedNode {
 
     /// Runs `work` while `globex` publishes over gRPC and HTTP, and asserts that every publish succeeds.
     pub(crate) async fn while_publishing<T>(&self, work: impl Future<Output = T>) -> T {
-        let (api, web_client) = (self.env.api(), WebClient::new(self.http, &self.globex));
+        let api = self.env.api();
+        let web_client = WebClient::new(self.http, &self.globex);
         let publish = async || {
             let event = Some(event("globex", "unrouted", "{}"));
             let request = with_key(v1::PublishRequest { event }, &self.globex);

@@ -33,7 +33,8 @@ async fn backend_key_creates_tenants_and_revocable_links() {
         (status == 200).then_some(()).ok_or(reason)
     })
     .await;
-    let (admin, terminal) = (WebClient::new(address, BOOTSTRAP_KEY), CliTerminal::new(&mut env));
+    let admin = WebClient::new(address, BOOTSTRAP_KEY);
+    let terminal = CliTerminal::new(&mut env);
     let keys = |rest: &str| format!("PUSHRAIL_API_KEY={BOOTSTRAP_KEY} pushrail keys {rest}");
     let create = |rest: &str| {
         let created = terminal.run_json(&keys(&format!("create {rest}")));
@@ -179,7 +180,8 @@ async fn tenant_deletion_survives_leader_crash() {
     let mut env = TestEnv::start_three_nodes().await;
     env.create_webhook("acme", "hook", ResponseScript::default())
         .await;
-    let (leader, follower) = (env.cluster.leader().await, env.cluster.follower().await);
+    let leader = env.cluster.leader().await;
+    let follower = env.cluster.follower().await;
     let terminal = CliTerminal::for_node(&mut env.cluster, follower);
     let api = WebClient::new(env.cluster.node(follower).http_address(), "");
     terminal.run_ok("pushrail destinations pause hook");

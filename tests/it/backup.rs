@@ -20,7 +20,8 @@ const BACKUP: &str = "pushrail cluster backup --to backup";
 #[tokio::test(flavor = "multi_thread")]
 async fn backup_is_incremental_and_restore_verifies_it() {
     let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
-    let (terminal, api) = (CliTerminal::for_node(&mut cluster, 1), cluster.api(1));
+    let terminal = CliTerminal::for_node(&mut cluster, 1);
+    let api = cluster.api(1);
     api.create_tenant("acme").await.unwrap();
     for number in 0..20 {
         api.publish(event("acme", "a", incompressible_bytes(number, 200_000)))

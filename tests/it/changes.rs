@@ -53,7 +53,8 @@ async fn changes_record_actor_and_previous_values() {
     let mut env = TestEnv::start_three_nodes().await;
     env.create_webhook("acme", "orders", ResponseScript::fail_first(1, 400))
         .await;
-    let (ann, bob) = (env.cluster.api(1), env.cluster.api(2));
+    let ann = env.cluster.api(1);
+    let bob = env.cluster.api(2);
     let id = || ("acme".to_owned(), "orders".to_owned());
     let (tenant, destination) = id();
     let update = v1::UpdateDestinationRequest {
@@ -228,7 +229,8 @@ async fn dead_letter_actions_record_actor_and_count() {
         .await;
     env.create_webhook("acme", "others", ResponseScript::default())
         .await;
-    let (ann, bob) = (env.cluster.api(1), env.cluster.api(2));
+    let ann = env.cluster.api(1);
+    let bob = env.cluster.api(2);
     for _ in 0..4 {
         ann.publish(event("acme", "orders.paid", "{}")).await.unwrap();
     }
@@ -314,7 +316,8 @@ async fn settings_and_change_log_survive_full_crash() {
         .create_webhook("acme", "orders", ResponseScript::default())
         .await;
     let api = env.api();
-    let (tenant, destination) = (hook.tenant.clone(), hook.destination.clone());
+    let tenant = hook.tenant.clone();
+    let destination = hook.destination.clone();
     let update = v1::UpdateDestinationRequest {
         tenant: tenant.clone(),
         destination: destination.clone(),

@@ -52,7 +52,8 @@ impl CliRunner {
     fn run_failing(&self, line: &str, code: i32) -> (String, String) {
         let output = self.run(line);
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        let (data, stderr) = (text(&output.stdout), text(&output.stderr));
+        let data = text(&output.stdout);
+        let stderr = text(&output.stderr);
         assert_eq!(output.status.code(), Some(code), "`{line}` said: {stderr}");
         (data, stderr)
     }
@@ -283,7 +284,8 @@ async fn skips_frozen_node_or_prints_retry_key() {
     let frozen = env.cluster.follower().await;
     let other = env.cluster.ids().into_iter().find(|id| *id != frozen).unwrap();
     let address = |env: &mut TestEnv, id| env.cluster.node(id).client_address().to_string();
-    let (unresponsive, good) = (address(&mut env, frozen), address(&mut env, other));
+    let unresponsive = address(&mut env, frozen);
+    let good = address(&mut env, other);
     let shell = CliRunner::new(&mut env);
     env.cluster.freeze(frozen);
 
@@ -322,7 +324,8 @@ async fn error_explains_wrong_server_port() {
     let mut env = TestEnv::start_three_nodes().await;
     let shell = CliRunner::new(&mut env);
     let node = env.cluster.node(1);
-    let (peer, http) = (node.peer_address().to_string(), node.http_address().to_string());
+    let peer = node.peer_address().to_string();
+    let http = node.http_address().to_string();
 
     for port in [peer, http] {
         let (_, stderr) = shell.with_servers(&port).run_failing("tenants create acme", 6);

@@ -33,7 +33,8 @@ impl CliRunner {
             .env("TZ", "<+0530>-05:30");
         let output = command.output().unwrap();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        let (data, stderr) = (text(&output.stdout), text(&output.stderr));
+        let data = text(&output.stdout);
+        let stderr = text(&output.stderr);
         assert_eq!(output.status.code(), Some(code), "{args:?} said: {stderr}");
         (data, stderr)
     }
@@ -176,7 +177,8 @@ fn rejects_quoted_env_values_and_unknown_schemes() {
         assert!(stderr.contains(value) && stderr.contains(reason), "{stderr}");
     };
 
-    let (serve, list) = (["serve", "--node-id", "1"], ["tenants", "list"]);
+    let serve = ["serve", "--node-id", "1"];
+    let list = ["tenants", "list"];
     rejected(
         &serve,
         "PUSHRAIL_DATA_DIR",

@@ -156,7 +156,8 @@ async fn replayed_rotation_does_not_restore_old_secret() {
         late.destination.unwrap().version,
         safe.destination.unwrap().version
     );
-    let (leaked, safe) = (parse_secret(&leaked.credential), parse_secret(&safe.credential));
+    let leaked = parse_secret(&leaked.credential);
+    let safe = parse_secret(&safe.credential);
     assert_eq!(
         publish_and_check_signature(&env, &hook.path, &safe).await,
         (1, SignatureCheck::Valid)
@@ -203,7 +204,8 @@ async fn rejects_request_id_reuse_with_new_credential() {
     let one = r#"{"secret":"whsec_AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE="}"#;
     let two = r#"{"secret":"whsec_AgICAgICAgICAgICAgICAgICAgICAgICAgICAgICAgI="}"#;
     let one_and_more = one.replace('{', r#"{"headers":{"a":"b"},"#);
-    let (first, accepted) = (Ok(one.to_owned()), Ok(two.to_owned()));
+    let first = Ok(one.to_owned());
+    let accepted = Ok(two.to_owned());
     let rejected = Err(Code::AlreadyExists);
 
     assert_eq!(create(one).await, first);

@@ -115,9 +115,11 @@ async fn node_exits_and_names_corrupt_file() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rejects_state_from_other_cluster() {
-    let (mut ours, theirs) = (stopped_single_node().await, stopped_single_node().await);
+    let mut ours = stopped_single_node().await;
+    let theirs = stopped_single_node().await;
     let data = ours.node(1).data_dir();
-    let (state, scratch_dir) = (data.join("state"), data.with_extension("aside"));
+    let state = data.join("state");
+    let scratch_dir = data.with_extension("aside");
     fs::rename(&state, &scratch_dir).unwrap();
     let copied = Command::new("cp")
         .arg("-r")

@@ -30,7 +30,8 @@ fn run_node_command(env: &mut TestEnv, args: &[&str]) -> Output {
 }
 
 fn combined_output(output: &Output) -> String {
-    let (out, err) = (&output.stdout, &output.stderr);
+    let out = &output.stdout;
+    let err = &output.stderr;
     format!("{}{}", String::from_utf8_lossy(out), String::from_utf8_lossy(err))
 }
 

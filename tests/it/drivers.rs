@@ -108,7 +108,8 @@ async fn wait_for_driver_pid(node: u32) -> u32 {
 #[tokio::test(flavor = "multi_thread")]
 async fn hostile_response_fails_with_bounded_memory() {
     let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
-    let (api, node) = (cluster.api(1), cluster.node(1).process().pid());
+    let api = cluster.api(1);
+    let node = cluster.node(1).process().pid();
     let before = status_kib(node, "VmHWM");
     let members = (0..1000).map(|number| format!("127.0.{}.{}:1", 1 + number / 250, 1 + number % 250));
     let cases = [

@@ -22,7 +22,8 @@ const PASS_DONE: &str = "erased data was removed from the disk";
 async fn erasure_reaches_all_disks_even_after_downtime() {
     let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_setting(QUICK)).await;
     let (erased, kept) = publish_and_verify_stored(&mut cluster).await;
-    let (leader, away) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let away = cluster.follower().await;
     cluster.kill(away);
 
     expunge(&cluster.api(leader), &erased).await;
@@ -47,7 +48,8 @@ async fn erasure_reaches_all_disks_even_after_downtime() {
 async fn erasure_survives_crash_and_clears_downloads() {
     let mut cluster = Cluster::start_three_nodes().await;
     let (erased, kept) = publish_and_verify_stored(&mut cluster).await;
-    let (leader, id) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let id = cluster.follower().await;
     expunge(&cluster.api(leader), &erased).await;
     wait_for_metric(&mut cluster, id, "pushrail_erasure_pending 1").await;
     cluster.kill(id);
@@ -69,7 +71,8 @@ async fn erases_data_received_in_snapshot() {
     let mut cluster =
         Cluster::start(ClusterOptions::three_nodes().with_setting("raft.log_entries_max=100")).await;
     let (erased, kept) = publish_and_verify_stored(&mut cluster).await;
-    let (leader, away) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let away = cluster.follower().await;
     cluster.kill(away);
     let api = cluster.api(leader);
     expunge(&api, &erased).await;
@@ -261,7 +264,8 @@ fn files_containing_payload(path: &Path, event: &PublishedEvent) -> Vec<PathBuf>
             .flat_map(|entry| files_containing_payload(&entry.path(), event))
             .collect();
     }
-    let (bytes, marker) = (fs::read(path).unwrap_or_default(), &event.payload[100..132]);
+    let bytes = fs::read(path).unwrap_or_default();
+    let marker = &event.payload[100..132];
     let found = bytes.windows(marker.len()).any(|window| window == marker);
     found.then(|| path.to_path_buf()).into_iter().collect()
 }

@@ -55,7 +55,8 @@ fn field_values(rows: &Value, field: &str) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn import_is_idempotent_over_cli_and_http() {
     let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
-    let (home, http) = (env.cluster.directory(), env.cluster.http_addresses()[0]);
+    let home = env.cluster.directory();
+    let http = env.cluster.http_addresses()[0];
     std::fs::write(home.join("openapi.yaml"), OPENAPI).unwrap();
     std::fs::write(home.join("partly.yaml"), "[order.sent, not a type]").unwrap();
 

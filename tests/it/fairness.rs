@@ -20,7 +20,8 @@ async fn hanging_destination_does_not_slow_other_tenants() {
 
     assert!(measured.hung >= 256, "only {} requests hung", measured.hung);
     assert!(measured.remaining > 3_000, "only {} are left", measured.remaining);
-    let (alone, contended) = (measured.alone.percentile(50), measured.contended.percentile(50));
+    let alone = measured.alone.percentile(50);
+    let contended = measured.contended.percentile(50);
     assert!(
         contended < alone * 3 + Duration::from_millis(20),
         "median {contended:?} beside the one that hangs, {alone:?} alone"

@@ -278,7 +278,8 @@ async fn counts_shows_and_discards_dead_letters() {
         [(v1::Cause::Auth, 3), (v1::Cause::Missing, 1)]
     );
     let dead_letters = api.list_dead_letters("acme", "orders").await.unwrap();
-    let (newest, oldest) = (dead_letters[0].clone(), dead_letters[3].clone());
+    let newest = dead_letters[0].clone();
+    let oldest = dead_letters[3].clone();
     let details = get_dead_letter(&api, &newest.delivery).await.unwrap();
     assert_eq!(details.dead_letter.as_ref(), Some(&newest));
     assert_eq!(details.payload_bytes, 12);

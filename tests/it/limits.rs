@@ -92,10 +92,8 @@ fn oversized_requests(key: &str) -> Vec<(Vec<u8>, &'static str)> {
         |target: &str, headers: &str, limit: usize| callers::raw_request(target, headers, 10 * limit, b"");
     let objects = format!(r#"{{"a":[{}0]}}"#, r#"{"":0},"#.repeat(1_100_000));
     let line = "{\"type\":\"a\",\"data\":1}\n";
-    let (lines, events) = (
-        "POST /v1/tenants/acme/events:batch",
-        "POST /v1/tenants/acme/events?type=a",
-    );
+    let lines = "POST /v1/tenants/acme/events:batch";
+    let events = "POST /v1/tenants/acme/events?type=a";
     let cloud_events = "content-type: application/cloudevents-batch+json\r\n";
     vec![
         (publish("event_type", json!(oversized_text(256))), "256"),
@@ -299,7 +297,8 @@ async fn call_until_overloaded<F: Future<Output = Result<(), Status>>>(
 async fn overloading_tenant_leaves_slots_for_others() {
     let node = AuthenticatedNode::start().await;
     let before = cap_memory(&node);
-    let (api, globex) = (node.env.api(), WebClient::new(node.http, &node.globex));
+    let api = node.env.api();
+    let globex = WebClient::new(node.http, &node.globex);
     // Send the test requests with the admin key, which is valid for every tenant.
     let test = async |_| {
         let request = v1::TestDestinationRequest {

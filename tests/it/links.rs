@@ -36,7 +36,8 @@ fn has_anchor(page: &str, anchor: &str) -> bool {
 
 #[test]
 fn all_relative_links_resolve() {
-    let (mut checked, mut broken) = (0, Vec::new());
+    let mut checked = 0;
+    let mut broken = Vec::new();
     for (path, page) in read_files_with_extension("md") {
         for link in relative_links(&page) {
             let (file, anchor) = link.split_once('#').unwrap_or((link, ""));

@@ -38,7 +38,8 @@ impl ListenerProcess {
             .collect();
         let url = env.receiver.url("/hook");
         let mut args = vec!["listen", "--tenant", "acme", "--forward-to", &url];
-        let (servers, secret) = (servers.join(","), secret.display().to_string());
+        let servers = servers.join(",");
+        let secret = secret.display().to_string();
         args.extend(["--server", &servers, "--secret-file", &secret]);
         args.extend(more);
         let args: Vec<String> = args.into_iter().map(str::to_owned).collect();
@@ -76,9 +77,10 @@ impl ListenerProcess {
 async fn wait_for_forwarded(env: &TestEnv, events: usize) -> Vec<ReceivedRequest> {
     eventually("the events are forwarded", WAIT_TIMEOUT, || async {
         let requests = env.receiver.requests_to("/hook");
-        match requests.len() >= events {
-            true => Ok(requests),
-            false => Err(format!("{} of {events}", requests.len())),
+        if requests.len() >= events {
+            Ok(requests)
+        } else {
+            Err(format!("{} of {events}", requests.len()))
         }
     })
     .await
@@ -280,7 +282,8 @@ async fn stopping_node_tells_long_polls_to_retry() {
     create_tenants(&env).await;
     let node = env.cluster.follower().await;
     let api = env.cluster.api(node);
-    let (mut poller, mut reader) = (api.events(), api.events());
+    let mut poller = api.events();
+    let mut reader = api.events();
 
     let (rejected, ()) = tokio::join!(poller.list(long_poll_request(15)), async {
         // This second call returns immediately. It shares a connection with the long poll, so once it has returned, the

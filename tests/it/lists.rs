@@ -23,7 +23,8 @@ async fn list_all_attempts(
     request: &v1::ListAttemptsRequest,
 ) -> (Vec<v1::Attempt>, Vec<usize>) {
     let mut request = request.clone();
-    let (mut rows, mut sizes) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut sizes = Vec::new();
     loop {
         let page = api.attempts().list(request.clone()).await.unwrap().into_inner();
         sizes.push(page.attempts.len());

@@ -95,7 +95,8 @@ async fn new_leader_completes_membership_change() {
     cluster.start_spare(4).await;
     let leader = cluster.leader_among(&[1, 2, 3]).await;
     let others: Vec<u64> = [1, 2, 3].into_iter().filter(|node| *node != leader).collect();
-    let (leaves, stays) = (others[0], others[1]);
+    let leaves = others[0];
+    let stays = others[1];
     let api = cluster.api(stays);
 
     replace_member(&cluster, &api, leaves, 4).await.unwrap();
@@ -155,7 +156,8 @@ async fn moved_member_is_reached_at_new_addresses() {
     let others: Vec<u64> = [1, 2, 3].into_iter().filter(|node| *node != follower).collect();
     let leader = cluster.leader_among(&others).await;
 
-    let (addresses, api) = (cluster.addresses(follower), cluster.api(leader));
+    let addresses = cluster.addresses(follower);
+    let api = cluster.api(leader);
     // The leader rejects the new addresses until the restarted node responds at them.
     eventually("the leader accepts the new addresses", WAIT_TIMEOUT, || async {
         let member = Some(addresses.clone());

@@ -20,10 +20,8 @@ fn format_3_examples() -> Vec<(&'static str, &'static str, Value, Value)> {
     let hosts = json!({"url": "postgres://a.example.com,b.example.com/shop", "table": "events"});
     let signed = json!({"connection_string": "https://acme.blob.core.windows.net/events?sp=c&sig=abc"});
     let hook = |name: &str, value: Value| json!({"url": "https://example.com/hooks", name: value});
-    let (statuses, text) = (
-        hook("retry_statuses", json!("404")),
-        hook("signed_text", json!("{id}.{body}")),
-    );
+    let statuses = hook("retry_statuses", json!("404"));
+    let text = hook("signed_text", json!("{id}.{body}"));
     let timestamp = hook("signature_headers", json!({"x-time": "{timestamp}"}));
     let compressed = json!({"brokers": "kafka.example.com", "topic": "events", "compression": "lz4"});
     let table = json!({"account": "acme", "database": "shop", "table": "events"});

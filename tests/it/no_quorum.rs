@@ -17,9 +17,12 @@ type ConfigCall = BoxFuture<'static, Result<(), Status>>;
 /// Returns one call for each type of configuration change. Each call changes a different object.
 fn config_change_calls(api: &ApiClient) -> Vec<(&'static str, ConfigCall)> {
     let name = |number: usize| format!("orders-{number}");
-    let (tenants, destinations) = (api.clone(), api.clone());
+    let tenants = api.clone();
+    let destinations = api.clone();
     let webhook = WebhookSpec::new("acme", "made", "http://127.0.0.1:1/");
-    let (paused, updated, deleted) = (api.clone(), api.clone(), api.clone());
+    let paused = api.clone();
+    let updated = api.clone();
+    let deleted = api.clone();
     let routed = api.clone();
     let update = v1::UpdateDestinationRequest {
         tenant: "acme".to_owned(),

@@ -67,7 +67,9 @@ fn printed_config_shows_sources_and_round_trips() {
         successful_stdout(&run_cli(&args, &environment))
     };
 
-    let (table, json, toml) = (print("table"), print("json"), print("toml"));
+    let table = print("table");
+    let json = print("json");
+    let toml = print("toml");
     let file = directory.path().join("node.toml");
     fs::write(&file, &toml).unwrap();
     let again = run_cli(

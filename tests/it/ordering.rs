@@ -22,12 +22,15 @@ async fn key_order_survives_retries_and_owner_crash() {
     let mut env = TestEnv::start_three_nodes().await;
     let owner = env.cluster.follower().await;
     // Every third event fails at first.
-    let flaky = ResponseScript::from_fn(|seen| match seen.for_event == 0 && seen.for_path % 3 == 0 {
-        true => ScriptedResponse::status(500),
-        false => ScriptedResponse::Delayed {
-            status: 200,
-            after: Duration::from_millis(20),
-        },
+    let flaky = ResponseScript::from_fn(|seen| {
+        if seen.for_event == 0 && seen.for_path % 3 == 0 {
+            ScriptedResponse::status(500)
+        } else {
+            ScriptedResponse::Delayed {
+                status: 200,
+                after: Duration::from_millis(20),
+            }
+        }
     });
     let quick = |webhook: &mut harness::api_client::WebhookSpec| {
         webhook.retry_delays = vec![Duration::from_millis(100); 10]

@@ -124,7 +124,8 @@ async fn generated_python_client_publishes_and_lists() {
     let (env, address, document) = start_and_fetch_openapi().await;
     let programs = install_python_packages("client-packages.txt");
     let folder = env.cluster.directory();
-    let (openapi, config) = (folder.join("openapi.json"), folder.join("generator.yaml"));
+    let openapi = folder.join("openapi.json");
+    let config = folder.join("generator.yaml");
     fs::write(&openapi, document).unwrap();
     // Treat NDJSON as binary data, because the generator does not support it. Also disable the hooks that would run an
     // external code formatter.

@@ -199,10 +199,8 @@ mod mixed_versions {
         cluster.api(1).create_tenant("acme").await.unwrap();
         let terminal = CliTerminal::for_node(&mut cluster, 1);
         let link = "pushrail keys link --tenant acme --role reader";
-        let (dark_link, rename) = (
-            format!("{link} --theme dark"),
-            "pushrail portal update --name Acme",
-        );
+        let dark_link = format!("{link} --theme dark");
+        let rename = "pushrail portal update --name Acme";
         terminal.run_ok(link);
         assert_contains(&terminal.run_failing(&dark_link), "upgrade");
 

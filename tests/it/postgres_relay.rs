@@ -35,7 +35,8 @@ async fn relays_each_row_once_despite_crashes() {
     first.wait_for_health(200, "active").await;
     let second = RelayProcess::start(&server, &mut cluster, "");
     second.wait_for_health(200, "standby").await;
-    let (url, stop) = (server.url("?user=postgres"), CancellationToken::new());
+    let url = server.url("?user=postgres");
+    let stop = CancellationToken::new();
     let writers = ["a", "b"].map(|name| tokio::spawn(write_orders(url.clone(), name, stop.clone())));
 
     // This transaction takes an early sequence number, and commits after later rows have been published and deleted.

@@ -45,10 +45,8 @@ fn hostile_traffic_causes_no_crash_or_loss() {
 fn assert_suite_passes(args: &[&str]) {
     let (output, out) = run_jepsen(&pushrail_binary(), args, &[]);
 
-    let (stdout, progress) = (
-        String::from_utf8_lossy(&output.stdout),
-        String::from_utf8_lossy(&output.stderr),
-    );
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let progress = String::from_utf8_lossy(&output.stderr);
     if !output.status.success() {
         panic!(
             "{}\n{progress}\n{stdout}\nsee {}",

@@ -178,7 +178,8 @@ async fn new_route_applies_immediately_on_all_nodes() {
     let apis = env.cluster.apis();
 
     for round in 0..10 {
-        let (here, there) = (&apis[round % 3], &apis[(round + 1) % 3]);
+        let here = &apis[round % 3];
+        let there = &apis[(round + 1) % 3];
         here.create_route("acme", &format!("round-{round}.*"), "orders")
             .await
             .unwrap();

@@ -51,7 +51,9 @@ async fn publish_rate_quota_is_cluster_wide() {
     )
     .await;
 
-    let (started_at, mut accepted, mut rejected) = (Instant::now(), 0_u32, 0);
+    let started_at = Instant::now();
+    let mut accepted = 0_u32;
+    let mut rejected = 0;
     while started_at.elapsed() < Duration::from_secs(5) {
         for api in env.cluster.apis() {
             match api.publish(event("acme", "hook.made", "{}")).await {

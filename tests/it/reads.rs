@@ -51,7 +51,8 @@ async fn read_token_is_valid_on_other_nodes() {
     let mut env = TestEnv::start_three_nodes().await;
     env.create_webhook("acme", "orders", ResponseScript::default())
         .await;
-    let (here, there) = (env.cluster.api(1), env.cluster.api(2));
+    let here = env.cluster.api(1);
+    let there = env.cluster.api(2);
     let receipt = here.publish(event("acme", "orders.paid", "{}")).await.unwrap();
     let explanation = here
         .explain("acme", &receipt.event, linearizable())

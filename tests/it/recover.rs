@@ -176,7 +176,8 @@ async fn retention_keeps_payloads_needed_by_backfill() {
     let mut env = TestEnv::start(ClusterOptions::three_nodes().with_fake_clocks()).await;
     env.create_webhook("acme", "hook", ResponseScript::default())
         .await;
-    let (terminal, url) = (CliTerminal::new(&mut env), env.receiver.url("/shop"));
+    let terminal = CliTerminal::new(&mut env);
+    let url = env.receiver.url("/shop");
     terminal.run_ok("pushrail tenants update acme --keep-events 1d");
     let [pending, other] = [r#"{"n":1}"#, r#"{"n":2}"#].map(|data| terminal.publish(data));
     env.wait_until_idle().await;

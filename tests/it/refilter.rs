@@ -111,7 +111,8 @@ async fn refilter_does_not_reveal_private_payload() {
 #[tokio::test(flavor = "multi_thread")]
 async fn attempt_shows_sent_request() {
     let (env, terminal) = start_with_webhook().await;
-    let (old, new) = (env.receiver.url("/acme/hook"), env.receiver.url("/acme/moved"));
+    let old = env.receiver.url("/acme/hook");
+    let new = env.receiver.url("/acme/moved");
     let requests = |line: &str| -> Vec<Value> {
         let explanation = terminal.run_json(&format!("pushrail events explain {line}"));
         let attempts = explanation["deliveries"][0]["attempts"].as_array().unwrap();

@@ -114,10 +114,8 @@ mod small_disk {
     async fn full_disk_stops_one_node_until_space_is_freed() {
         let mut cluster =
             Cluster::new_unstarted(ClusterOptions::three_nodes().with_setting("disk.reserve=32MiB")).await;
-        let (second, third) = (
-            SmallDisk::mount_for_node(&mut cluster, 2).await,
-            SmallDisk::mount_for_node(&mut cluster, 3).await,
-        );
+        let second = SmallDisk::mount_for_node(&mut cluster, 2).await;
+        let third = SmallDisk::mount_for_node(&mut cluster, 3).await;
         cluster.ids().into_iter().for_each(|id| cluster.restart(id));
         cluster.initialize().await;
         cluster.wait_until_ready().await;
@@ -190,7 +188,8 @@ mod small_disk {
             .await;
         env.create_webhook("removed", "hook", ResponseScript::default())
             .await;
-        let (api, terminal) = (env.api(), CliTerminal::new(&mut env));
+        let api = env.api();
+        let terminal = CliTerminal::new(&mut env);
         for tenant in ["acme", "removed"] {
             api.pause(tenant, "hook").await.unwrap();
         }

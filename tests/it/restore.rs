@@ -203,7 +203,8 @@ async fn can_restore_state_only_when_log_is_corrupt() {
 /// Kills all nodes at a moment when an event is only in the leader's log. Returns the leader and the event's type.
 async fn crash_with_uncommitted_event(cluster: &mut Cluster, terminal: &CliTerminal) -> (u64, String) {
     for round in 0..5 {
-        let (leader, event_type) = (cluster.leader().await, format!("uncommitted{round}"));
+        let leader = cluster.leader().await;
+        let event_type = format!("uncommitted{round}");
         let others: Vec<u64> = cluster.ids().into_iter().filter(|id| *id != leader).collect();
         others.iter().for_each(|id| cluster.kill(*id));
         cluster

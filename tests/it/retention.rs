@@ -248,7 +248,8 @@ async fn retention_updates_are_partial_and_versioned() {
         .iter()
         .flat_map(|change| &change.fields)
         .map(|field| {
-            let (before, after) = (field.before.as_deref(), field.after.as_deref());
+            let before = field.before.as_deref();
+            let after = field.after.as_deref();
             (
                 field.field.as_str(),
                 before.unwrap_or_default(),

@@ -44,7 +44,8 @@ async fn start_with_stable_leader() -> Cluster {
 }
 
 fn copy_data_dir(cluster: &mut Cluster, node: u64) {
-    let (from, to) = (cluster.node(node).data_dir(), cluster.directory().join("copy"));
+    let from = cluster.node(node).data_dir();
+    let to = cluster.directory().join("copy");
     let copied = Command::new("cp").arg("-a").args([from, to]).status();
     assert!(copied.unwrap().success());
 }

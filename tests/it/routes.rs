@@ -85,7 +85,8 @@ async fn destination_and_route_are_created_atomically() {
     }
 
     let line = format!("{create} --filter 'data.total > 1' --request-id once");
-    let (first, repeated) = (terminal.run_json(&line), terminal.run_json(&line));
+    let first = terminal.run_json(&line);
+    let repeated = terminal.run_json(&line);
 
     assert_eq!(first["route"]["patterns"], json!(["order.paid", "invoice.sent"]));
     assert_eq!(first["route"]["filter"], "data.total > 1");

@@ -204,7 +204,8 @@ fn single_test_builds_with_workspace_features() {
             .collect()
     };
 
-    let (whole, single) = (features(&["--workspace"]), features(&["-p", "pushrail-features"]));
+    let whole = features(&["--workspace"]);
+    let single = features(&["-p", "pushrail-features"]);
 
     let missing: Vec<_> = whole.difference(&single).collect();
     assert!(

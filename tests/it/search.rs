@@ -45,10 +45,8 @@ async fn lookup_by_event_id_respects_key_scope() {
     let publish = "/v1/tenants/globex/events?type=foreign.paid";
     let (_, receipt) = call_api(address, BOOTSTRAP_KEY, "POST", publish, &json!({})).await;
     let event = receipt["event"].as_str().unwrap();
-    let (own, foreign) = (
-        create_api_key(&env.cluster, "tenant", "globex").await,
-        create_api_key(&env.cluster, "reader", "acme").await,
-    );
+    let own = create_api_key(&env.cluster, "tenant", "globex").await;
+    let foreign = create_api_key(&env.cluster, "reader", "acme").await;
 
     let attempt = eventually("the event is attempted", WAIT_TIMEOUT, || async {
         let (_, explanation) = get(address, BOOTSTRAP_KEY, &format!("/v1/events/{event}:explain")).await;

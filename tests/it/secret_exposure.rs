@@ -76,7 +76,8 @@ fn to_form_fields(prefix: &str, object: &Value) -> Vec<(String, String)> {
 /// settings that would send the credential to another address. These destinations have no routes, so nothing is sent to
 /// them.
 fn destination_type_cases() -> Vec<(&'static str, Value, Value, Value)> {
-    let (url, other) = ("https://127.0.0.1:1/", "https://127.0.0.1:2/");
+    let url = "https://127.0.0.1:1/";
+    let other = "https://127.0.0.1:2/";
     let password = json!({ "user": "ann", "password": "typed-secret" });
     let aws = json!({ "access_key_id": "id", "secret_access_key": "typed-secret" });
     let google = json!({ "client_email": "a@b", "project_id": "p", "private_key": KEY });
@@ -245,7 +246,8 @@ async fn webhook_url_change_needs_only_secret_headers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn passwords_do_not_leak_during_address_change() {
     let fixture = ConsoleFixture::start().await;
-    let (old, new) = (&fixture.env.receiver, WebhookReceiver::start().await);
+    let old = &fixture.env.receiver;
+    let new = WebhookReceiver::start().await;
     // The new server rejects every password, which makes Pushrail try any previous passwords that it still has.
     new.set_script("/", ResponseScript::always(401));
     let settings = json!({ "url": old.url("/"), "table": "t", "batch": { "wait": "0s" } });
@@ -307,10 +309,8 @@ async fn pages_never_echo_entered_secrets() {
     let fixture = ConsoleFixture::start().await;
 
     for (kind, settings, credential, _) in destination_type_cases() {
-        let (add, credential) = (
-            format!("catalogue/{kind}"),
-            to_form_fields("credential.", &credential),
-        );
+        let add = format!("catalogue/{kind}");
+        let credential = to_form_fields("credential.", &credential);
         for (name, expected) in [("no name", 400), (kind, 200)] {
             let name = to_form_fields("", &json!({ "destination": name, "subscription.patterns": "**" }));
             let form = [name, to_form_fields("settings.", &settings), credential.clone()].concat();

@@ -181,7 +181,8 @@ async fn node_awaiting_cluster_does_not_form_its_own() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn single_node_flag_warns_in_larger_cluster() {
-    let (first, second) = (SingleNodeFixture::new(), SingleNodeFixture::new());
+    let first = SingleNodeFixture::new();
+    let second = SingleNodeFixture::new();
     let mut node = first.start_ready(&[FLAG]).await;
     let ring = format!(
         "--set=credentials.keys_file={}",

@@ -281,7 +281,8 @@ async fn init_rejects_mismatched_member_addresses() {
     .await;
     let correct = cluster.init_request();
     let mut swapped = correct.clone();
-    let (second, third) = (correct.members[1].clone(), correct.members[2].clone());
+    let second = correct.members[1].clone();
+    let third = correct.members[2].clone();
     swapped.members[1].client = third.client;
     swapped.members[2].client = second.client;
     let mut unreachable = correct.clone();

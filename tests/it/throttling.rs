@@ -33,9 +33,10 @@ async fn poison_events_do_not_block_others() {
                 .destination("acme", "hook")
                 .await
                 .map_err(|error| error.to_string())?;
-            match tried.len() == POISON && destination.probing {
-                true => Ok(()),
-                false => Err(format!("{} tried, probing: {}", tried.len(), destination.probing)),
+            if tried.len() == POISON && destination.probing {
+                Ok(())
+            } else {
+                Err(format!("{} tried, probing: {}", tried.len(), destination.probing))
             }
         },
     )

@@ -211,7 +211,8 @@ fn public_proto_items_are_documented() {
         }
         let lines: Vec<&str> = text.lines().map(str::trim).collect();
         for (number, pair) in lines.windows(2).enumerate() {
-            let (before, line) = (pair[0], pair[1]);
+            let before = pair[0];
+            let line = pair[1];
             let is_file_level = line.starts_with("syntax") || line.starts_with("option ");
             let field = line.ends_with(';') && line.contains(" = ") && !is_file_level;
             let named = ["rpc ", "message ", "service ", "enum "]

@@ -49,7 +49,9 @@ async fn tls_cluster_delivers_and_rejects_untrusted() {
         .create_webhook("acme", "orders", ResponseScript::default())
         .await;
     let node = env.cluster.node(1);
-    let (client, peer, web) = (node.client_address(), node.peer_address(), node.http_address());
+    let client = node.client_address();
+    let peer = node.peer_address();
+    let web = node.http_address();
 
     // Connections that send nothing do not block other clients.
     let silent = [TcpStream::connect(client).await, TcpStream::connect(web).await];
@@ -187,7 +189,8 @@ async fn ca_rotation_by_file_reload_fails_no_publishes() {
     let (directory, certificates) = generate_certificates();
     let (_next_directory, next) = self::generate_certificates();
     let read = |path: &Path| fs::read(path).unwrap();
-    let (old_authority, new_authority) = (read(&certificates.authority_path()), read(&next.authority_path()));
+    let old_authority = read(&certificates.authority_path());
+    let new_authority = read(&next.authority_path());
     let both = directory.path().join("both.crt");
     fs::write(&both, [old_authority, new_authority.clone()].concat()).unwrap();
     let mut env =
@@ -248,7 +251,8 @@ async fn reload_ignores_certificate_peers_would_reject() {
         .with_certificates(&certificates, TlsPorts::All);
     let mut env = TestEnv::start(options).await;
     let node = env.cluster.node(1);
-    let (peer, web) = (node.peer_address(), node.http_address());
+    let peer = node.peer_address();
+    let web = node.http_address();
     let terminal = CliTerminal::without_cluster(directory.path());
     terminal.run_ok("pushrail certs --out . --node 4=another.example.com");
     let install = |from: &TestCertificates, id| {

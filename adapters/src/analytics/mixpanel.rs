@@ -286,9 +286,12 @@ impl HttpDestination for MixpanelClient {
 
     fn parse_event_results(&self, response: &HttpResponse, events: usize) -> Vec<EventSendResult> {
         let import = serde_json::from_slice::<PartialImport>(&response.excerpt).ok();
-        let Some(import) = import.filter(|_| response.status == StatusCode::BAD_REQUEST) else {
+        let Some(import) = import else {
             return Vec::new();
         };
+        if response.status != StatusCode::BAD_REQUEST {
+            return Vec::new();
+        }
         let records = import
             .failed_records
             .iter()

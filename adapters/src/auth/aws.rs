@@ -36,9 +36,12 @@ pub(crate) const REGION: TextFormat = TextFormat {
 /// One half of an access key. It is empty if the destination stores no key.
 const KEY_PART: TextFormat = TextFormat {
     description: ValueType::TOKEN.description,
-    check: |text| match text.is_empty() {
-        true => Ok(()),
-        false => (ValueType::TOKEN.check)(text),
+    check: |text| {
+        if text.is_empty() {
+            Ok(())
+        } else {
+            (ValueType::TOKEN.check)(text)
+        }
     },
 };
 
@@ -61,9 +64,10 @@ pub(crate) const ROLE: FieldSpec = FieldSpec {
     name: "role",
     form: ValueType::Text(TextFormat {
         description: "the ARN of a role",
-        check: |text| match text.is_empty() || text.starts_with("arn:") && text.contains(":role/") {
-            true => Ok(()),
-            false => {
+        check: |text| {
+            if text.is_empty() || text.starts_with("arn:") && text.contains(":role/") {
+                Ok(())
+            } else {
                 Err("must be the ARN of a role, such as arn:aws:iam::123456789012:role/events".to_owned())
             }
         },
@@ -181,9 +185,10 @@ pub(crate) fn error_code(response: &HttpResponse) -> Option<String> {
     let is_untimely = ["Signature expired", "Signature not yet current"]
         .iter()
         .any(|message| text.contains(message));
-    match is_untimely || matches!(code, "RequestExpired" | "RequestInTheFuture") {
-        true => Some(CLOCK_SKEW.to_owned()),
-        false => Some(code.chars().take(64).collect()),
+    if is_untimely || matches!(code, "RequestExpired" | "RequestInTheFuture") {
+        Some(CLOCK_SKEW.to_owned())
+    } else {
+        Some(code.chars().take(64).collect())
     }
 }
 
@@ -263,7 +268,8 @@ mod tests {
 
     #[test]
     fn only_incompatible_values_need_format_3() {
-        let (role, amazon) = (ROLE.example, "https://s3.us-east-2.amazonaws.com");
+        let role = ROLE.example;
+        let amazon = "https://s3.us-east-2.amazonaws.com";
         for (settings, token_bytes, field) in [
             (json!({ "role": role, "region": "cn-north-1" }), 1024, None),
             (json!({}), 1025, Some("credential.session_token")),

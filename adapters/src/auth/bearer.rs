@@ -204,9 +204,10 @@ fn classify_error(response: &HttpResponse, advice: &[KnownTokenError]) -> SendEr
         error => [error, body.get("error_description")],
     };
     let parts: Vec<&str> = parts.into_iter().flatten().filter_map(Value::as_str).collect();
-    let error = match parts.is_empty() {
-        true => "the response contains no access token".to_owned(),
-        false => parts.join(" "),
+    let error = if parts.is_empty() {
+        "the response contains no access token".to_owned()
+    } else {
+        parts.join(" ")
     };
     let mut failed = tokens::classify_error(response.status, &error);
     let known = advice

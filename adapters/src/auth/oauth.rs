@@ -174,7 +174,8 @@ impl OAuthClient {
         config: &ValidatedConfig,
         net: &OutboundNetwork,
     ) -> Result<Option<Self>, Vec<InvalidField>> {
-        let (settings, credential) = (&config.settings, &config.credential);
+        let settings = &config.settings;
+        let credential = &config.credential;
         let Some(url) = settings.url(TOKEN_URL.name) else {
             if settings.map(TOKEN_PARAMETERS.name).is_empty() {
                 return Ok(None);
@@ -265,22 +266,19 @@ impl OAuthClient {
     }
 
     async fn fetch_token_with(&self, in_form: bool) -> Result<(HeaderValue, Duration), SendError> {
-        let (proof, form) = match in_form {
-            true => {
-                let proof = Serializer::new(String::new())
-                    .append_pair("client_id", &self.id)
-                    .append_pair("client_secret", &self.secret)
-                    .finish();
-                (None, format!("{}&{proof}", self.form))
-            }
-            false => {
-                let encode = |text: &str| byte_serialize(text.as_bytes()).collect::<String>();
-                let pair = STANDARD.encode(format!("{}:{}", encode(&self.id), encode(&self.secret)));
-                (
-                    Some(sensitive_header(format!("Basic {pair}"))?),
-                    self.form.clone(),
-                )
-            }
+        let (proof, form) = if in_form {
+            let proof = Serializer::new(String::new())
+                .append_pair("client_id", &self.id)
+                .append_pair("client_secret", &self.secret)
+                .finish();
+            (None, format!("{}&{proof}", self.form))
+        } else {
+            let encode = |text: &str| byte_serialize(text.as_bytes()).collect::<String>();
+            let pair = STANDARD.encode(format!("{}:{}", encode(&self.id), encode(&self.secret)));
+            (
+                Some(sensitive_header(format!("Basic {pair}"))?),
+                self.form.clone(),
+            )
         };
         let result = request_token(&self.connections, &self.url, proof, form).await;
         // Mask the client secret, because some providers repeat the request in their error message.

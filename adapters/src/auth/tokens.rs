@@ -237,7 +237,8 @@ mod tests {
 
     #[tokio::test]
     async fn waiters_share_one_renewal() {
-        let (tokens, issued) = (TokenCache::default(), AtomicU32::new(0));
+        let tokens = TokenCache::default();
+        let issued = AtomicU32::new(0);
         let get = || {
             tokens.get_or_renew(async {
                 tokio::task::yield_now().await;
@@ -252,7 +253,8 @@ mod tests {
 
     #[tokio::test]
     async fn waiters_share_one_failed_renewal() {
-        let (tokens, attempts) = (TokenCache::<u32>::default(), AtomicU32::new(0));
+        let tokens = TokenCache::<u32>::default();
+        let attempts = AtomicU32::new(0);
         let get = || {
             tokens.get_or_renew(async {
                 tokio::task::yield_now().await;
@@ -311,7 +313,8 @@ mod tests {
 
     #[tokio::test]
     async fn token_invalidation_is_rate_limited() {
-        let (tokens, issued) = (TokenCache::default(), AtomicU32::new(0));
+        let tokens = TokenCache::default();
+        let issued = AtomicU32::new(0);
         let get = || {
             tokens
                 .get_or_renew(async { Ok((issued.fetch_add(1, Ordering::Relaxed), Duration::from_secs(60))) })

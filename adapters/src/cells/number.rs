@@ -72,10 +72,15 @@ impl NumericType {
                 let plain = number.to_plain_string();
                 let magnitude = plain.trim_start_matches('-');
                 let order = (magnitude.len(), magnitude).cmp(&(limit.len(), limit.as_str()));
-                match number.is_negative {
-                    true if *is_signed && order.is_le() => Ok(plain),
-                    false if order.is_lt() => Ok(plain),
-                    true | false => Err(RANGE.to_owned()),
+                let is_in_range = if number.is_negative {
+                    *is_signed && order.is_le()
+                } else {
+                    order.is_lt()
+                };
+                if is_in_range {
+                    Ok(plain)
+                } else {
+                    Err(RANGE.to_owned())
                 }
             }
             Self::Decimal { .. } if number.digits.is_empty() => Ok(number.to_plain_string()),
@@ -113,9 +118,10 @@ impl Decimal {
         let digits = all.trim_matches('0').to_owned();
         Some(Self {
             is_negative: unsigned.is_some() && !digits.is_empty(),
-            exponent: match digits.is_empty() {
-                true => 0,
-                false => exponent + zeros as i64 - fraction.len() as i64,
+            exponent: if digits.is_empty() {
+                0
+            } else {
+                exponent + zeros as i64 - fraction.len() as i64
             },
             digits,
         })

@@ -55,7 +55,8 @@ impl TimeType {
             }
         };
         if !self.years.contains(&at.year()) {
-            let (first, last) = (self.years.start(), self.years.end());
+            let first = self.years.start();
+            let last = self.years.end();
             return Err(format!("its year is not from {first} to {last}"));
         }
         let digits = u32::try_from(self.digits).unwrap_or_default().min(9);

@@ -253,11 +253,13 @@ impl MySqlTable {
                     Err(failed) => return (String::new(), Err(failed)),
                 },
             };
-            let (id, remote) = (connection.client.id(), connection.remote.clone());
+            let id = connection.client.id();
+            let remote = connection.remote.clone();
             let Ok(result) = timeout_at(until, self.run_statement(&mut connection.client, batch)).await
             else {
                 drop(connection);
-                let (server, table) = (Arc::clone(&self.server), self.quoted_name(batch));
+                let server = Arc::clone(&self.server);
+                let table = self.quoted_name(batch);
                 let until = Instant::now() + self.limit;
                 let cancellation = async move { server.cancel_statement(id, &table, until).await };
                 return (
@@ -306,9 +308,10 @@ impl MySqlTable {
             .iter()
             .flat_map(|dispatch| self.columns.iter().map(move |column| (dispatch, column)));
         let parameters = cells.zip(values).map(|((dispatch, (column, part)), cell)| {
-            match *part == EventPart::Payload && binary.contains(&column.to_lowercase()) {
-                true => Value::Bytes(dispatch.body.to_vec()),
-                false => types::to_parameter(cell, types.get(column)),
+            if *part == EventPart::Payload && binary.contains(&column.to_lowercase()) {
+                Value::Bytes(dispatch.body.to_vec())
+            } else {
+                types::to_parameter(cell, types.get(column))
             }
         });
         let parameters: Vec<Value> = parameters.collect();

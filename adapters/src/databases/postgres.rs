@@ -211,9 +211,11 @@ impl PostgresTable {
                     Err(failed) => return (String::new(), Err(failed)),
                 },
             };
-            let (server, remote) = (connection.server.clone(), connection.remote.clone());
+            let server = connection.server.clone();
+            let remote = connection.remote.clone();
             let Ok(result) = timeout_at(until, self.run_statement(&mut connection, batch)).await else {
-                let (hosts, until) = (Arc::clone(&self.hosts), Instant::now() + self.limit);
+                let hosts = Arc::clone(&self.hosts);
+                let until = Instant::now() + self.limit;
                 let cancellation = async move { hosts.cancel_statement(connection, until).await };
                 return (
                     remote,

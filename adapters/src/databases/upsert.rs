@@ -152,9 +152,10 @@ impl UpsertClient {
             }
         }
         let rows: Vec<OutgoingEvent<'_>> = latest.values().map(|event| OutgoingEvent::clone(event)).collect();
-        let reply = match rows.is_empty() {
-            true => SendResult::default(),
-            false => self.table.send(&rows).await,
+        let reply = if rows.is_empty() {
+            SendResult::default()
+        } else {
+            self.table.send(&rows).await
         };
         if reply.fault.is_some() && reply.events.is_empty() {
             return reply;

@@ -106,7 +106,8 @@ impl DriverProcess {
             exit: watch::Sender::new(None),
             state: Mutex::default(),
         });
-        let (dropped, supervised) = (CancellationToken::new(), Arc::clone(&shared));
+        let dropped = CancellationToken::new();
+        let supervised = Arc::clone(&shared);
         tokio::spawn(dropped.clone().run_until_cancelled_owned(async move {
             let exit = supervise(&supervised, process, frames, kill_reason).await;
             let sessions = std::mem::take(&mut supervised.lock_state().sessions);
@@ -281,9 +282,10 @@ async fn supervise(
             Ok(Err(_)) | Err(_) => "it closed its pipe to the node".to_owned(),
         },
     };
-    match has_started {
-        true => ExitReason::Crashed(reason),
-        false => ExitReason::NotStarted(reason),
+    if has_started {
+        ExitReason::Crashed(reason)
+    } else {
+        ExitReason::NotStarted(reason)
     }
 }
 
@@ -344,7 +346,8 @@ async fn read_message(stdout: &mut BufReader<ChildStdout>) -> io::Result<Option<
 }
 
 async fn read_stderr_tail(mut stderr: ChildStderr) -> String {
-    let (mut tail, mut chunk) = (Vec::new(), [0; STDERR_BYTES_MAX]);
+    let mut tail = Vec::new();
+    let mut chunk = [0; STDERR_BYTES_MAX];
     while let Ok(length @ 1..) = stderr.read(&mut chunk).await {
         tail.extend(&chunk[..length]);
         tail.drain(..tail.len().saturating_sub(STDERR_BYTES_MAX));

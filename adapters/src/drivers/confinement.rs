@@ -171,7 +171,8 @@ mod tests {
     fn seccomp_allows_only_threads_and_tcp() {
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = server.local_addr().unwrap();
-        let (filter, open_files) = (build_seccomp_filter().unwrap(), getrlimit(Resource::Nofile));
+        let filter = build_seccomp_filter().unwrap();
+        let open_files = getrlimit(Resource::Nofile);
 
         // The filter applies to this thread and the threads that it starts.
         let confined = std::thread::spawn(move || {

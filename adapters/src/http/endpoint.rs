@@ -87,9 +87,10 @@ pub(crate) fn parse_server_url(text: &str, schemes: &[&str], port: u16) -> Resul
     }
     check_options(url.query().unwrap_or_default())?;
     let host = url.host_str().filter(|host| !host.is_empty()).ok_or_else(form)?;
-    match host.starts_with('[') {
-        true => Ok(url),
-        false => check_dns_name(host).map(|()| url),
+    if host.starts_with('[') {
+        Ok(url)
+    } else {
+        check_dns_name(host).map(|()| url)
     }
 }
 

@@ -205,10 +205,14 @@ async fn send_once(
         }
         return Ok(response.map(|body| Either::Right(Full::new(body))));
     }
-    let problem = match usage.is_reused_without_response() && is_closed_before_response(&error) {
-        true if usage.is_multiplexed() => ConnectionProblem::SharedAndStale,
-        true => ConnectionProblem::Stale,
-        false => ConnectionProblem::None,
+    let problem = if usage.is_reused_without_response() && is_closed_before_response(&error) {
+        if usage.is_multiplexed() {
+            ConnectionProblem::SharedAndStale
+        } else {
+            ConnectionProblem::Stale
+        }
+    } else {
+        ConnectionProblem::None
     };
     Err((error, problem))
 }

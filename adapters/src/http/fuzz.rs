@@ -104,7 +104,8 @@ fn compressed_body_excerpt_is_bounded() {
         encoder.write_all(plain).unwrap();
         encoder.finish().unwrap()
     };
-    let (short, bomb) = (gzip(b"no such order"), gzip(&vec![b'x'; 1 << 20]));
+    let short = gzip(b"no such order");
+    let bomb = gzip(&vec![b'x'; 1 << 20]);
     let samples = [&short[..], &short[10..], &bomb[..]];
 
     let fuzzer = Fuzzer::new(samples)

@@ -204,7 +204,8 @@ impl<'a> DecodedText<'a> {
     /// Decodes one layer of JSON, URL and HTML escapes. Returns `None` if there are none.
     fn decode_layer(&self, truncated: bool) -> Option<Self> {
         memchr3(b'\\', b'%', b'&', &self.bytes)?;
-        let (mut bytes, mut starts) = (Vec::new(), Vec::new());
+        let mut bytes = Vec::new();
+        let mut starts = Vec::new();
         let mut at = 0;
         while let Some(rest @ [first, ..]) = self.bytes.get(at..) {
             let length = match unescape(rest, &mut bytes) {

@@ -115,12 +115,13 @@ pub(crate) fn require_tls(
     is_encrypted: bool,
     remedy: &str,
 ) -> Result<(), InvalidField> {
-    match is_configured(credential) && !is_encrypted {
-        true => Err(InvalidField::new(
+    if is_configured(credential) && !is_encrypted {
+        Err(InvalidField::new(
             CERTIFICATE_PATH,
             format!("a client certificate requires a connection that always uses TLS; {remedy}"),
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }
 

@@ -143,7 +143,8 @@ impl TcpConnector {
 fn interleave_address_families(addresses: &[IpAddr], port: u16) -> Vec<SocketAddr> {
     let ipv6_first = addresses.first().is_some_and(IpAddr::is_ipv6);
     let by_family = |ipv6: bool| addresses.iter().filter(move |address| address.is_ipv6() == ipv6);
-    let (mut first, mut second) = (by_family(ipv6_first), by_family(!ipv6_first));
+    let mut first = by_family(ipv6_first);
+    let mut second = by_family(!ipv6_first);
     let pairs = std::iter::repeat_with(|| [first.next(), second.next()]).take(addresses.len());
     let alternating = pairs.flatten().flatten().take(ADDRESSES_MAX);
     alternating

@@ -159,9 +159,10 @@ impl SharedConnectorState {
     fn tls_connector(&self, link: &ReceiverState) -> TlsConnector {
         let mut tls = self.tls.clone();
         tls.resumption = Resumption::store(Arc::<TlsSessionCache>::clone(&link.session));
-        tls.alpn_protocols = match !self.offers_http2 || link.requires_http1.load(Ordering::Relaxed) {
-            true => vec![b"http/1.1".to_vec()],
-            false => vec![b"h2".to_vec(), b"http/1.1".to_vec()],
+        tls.alpn_protocols = if !self.offers_http2 || link.requires_http1.load(Ordering::Relaxed) {
+            vec![b"http/1.1".to_vec()]
+        } else {
+            vec![b"h2".to_vec(), b"http/1.1".to_vec()]
         };
         TlsConnector::from(Arc::new(tls))
     }
@@ -178,7 +179,8 @@ impl SharedConnectorState {
         let name = is_https.then(|| ServerName::try_from(host.trim_matches(['[', ']']).to_owned()));
         let name = name.transpose()?;
         let handshake = |tcp, remote| {
-            let (plain, name) = (TcpConnection::new(tcp, remote), name.clone());
+            let plain = TcpConnection::new(tcp, remote);
+            let name = name.clone();
             async move {
                 match name {
                     None => Ok(MaybeHttpsStream::Http(plain)),

@@ -109,7 +109,8 @@ impl LookupsInner {
             // No caller is waiting any more. Stop here, so that other lookups can have the permits.
             () = self.wait_until_abandoned(&host, &sender) => return,
         };
-        let (this, name) = (Arc::clone(&self), host.clone());
+        let this = Arc::clone(&self);
+        let name = host.clone();
         let lookup = tokio::task::spawn_blocking(move || {
             let _permits = permits;
             let started_at = Instant::now();

@@ -138,7 +138,8 @@ impl DriverRelay {
                     (inner.on_flood)();
                     continue;
                 };
-                let (serving, login) = (Arc::clone(&inner), Arc::clone(&login));
+                let serving = Arc::clone(&inner);
+                let login = Arc::clone(&login);
                 inner.spawn(async move {
                     serving.serve_socks(driver, &login, tls).await;
                     drop(slot);
@@ -232,7 +233,8 @@ impl RelayInner {
     }
 
     async fn forward(&self, driver: TcpStream, mut upstream: UpstreamConnection) {
-        let (remote, tls) = (&upstream.remote, upstream.tls);
+        let remote = &upstream.remote;
+        let tls = upstream.tls;
         let observe = |observation: ConnectionEvent<'_>| {
             let detail = match observation {
                 // An earlier failure no longer explains anything once a server responds.

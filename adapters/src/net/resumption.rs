@@ -101,10 +101,8 @@ mod tests {
 
     #[test]
     fn renewed_session_expires_at_max_age() {
-        let (store, server) = (
-            TlsSessionCache::default(),
-            ServerName::try_from("a.example").unwrap(),
-        );
+        let store = TlsSessionCache::default();
+        let server = ServerName::try_from("a.example").unwrap();
         store.set_kx_hint(server.clone(), NamedGroup::X25519);
         assert_eq!(store.kx_hint(&server), Some(NamedGroup::X25519));
 

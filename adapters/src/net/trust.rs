@@ -38,9 +38,10 @@ pub fn parse_certificates(pem: &str) -> Result<Vec<Vec<u8>>, String> {
     let are_valid = found
         .iter()
         .all(|certificate| roots.add(certificate.as_slice().into()).is_ok());
-    match are_valid && found.is_empty() == pem.is_empty() {
-        true => Ok(found),
-        false => Err("must be certificates in PEM format, each with its BEGIN and END lines".to_owned()),
+    if are_valid && found.is_empty() == pem.is_empty() {
+        Ok(found)
+    } else {
+        Err("must be certificates in PEM format, each with its BEGIN and END lines".to_owned())
     }
 }
 
@@ -52,9 +53,10 @@ pub(crate) fn strip_private_keys(pem: &str) -> String {
     let kept: String = sections
         .map(|(body, _)| format!("{BEGIN}{body}{END}\n"))
         .collect();
-    match pem.contains("PRIVATE KEY-----") && !kept.is_empty() {
-        true => kept,
-        false => pem.to_owned(),
+    if pem.contains("PRIVATE KEY-----") && !kept.is_empty() {
+        kept
+    } else {
+        pem.to_owned()
     }
 }
 
@@ -195,7 +197,8 @@ impl ServerCertVerifier for CertificateVerifier {
                 HostNameCheck::AnyIfPrivate => Ok(ServerCertVerified::assertion()),
             },
             Err(error) if self.names == HostNameCheck::AnyIfPrivate => {
-                let (parsed, algorithms) = (ParsedCertificate::try_from(end_entity)?, self.algorithms.all);
+                let parsed = ParsedCertificate::try_from(end_entity)?;
+                let algorithms = self.algorithms.all;
                 verify_server_cert_signed_by_trust_anchor(
                     &parsed,
                     &self.private,

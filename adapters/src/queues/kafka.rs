@@ -201,11 +201,12 @@ fn parse_brokers(text: &str) -> Result<Vec<BrokerAddress>, String> {
         })
     });
     let brokers = brokers.collect::<Result<Vec<_>, String>>()?;
-    match (1..=BROKERS_MAX).contains(&brokers.len()) {
-        true => Ok(brokers),
-        false => Err(format!(
+    if (1..=BROKERS_MAX).contains(&brokers.len()) {
+        Ok(brokers)
+    } else {
+        Err(format!(
             "must be 1 to {BROKERS_MAX} brokers, such as host:9092,host:9092"
-        )),
+        ))
     }
 }
 
@@ -237,7 +238,8 @@ impl Adapter for Kafka {
             .map_err(|invalid| vec![invalid])?;
         let settings = &config.settings;
         let brokers = parse_brokers(settings.text("brokers"));
-        let (topic, key) = (settings.text("topic"), settings.text("key"));
+        let topic = settings.text("topic");
+        let key = settings.text("key");
         let pool = BrokerPool {
             tls: if settings.flag("tls") {
                 TlsMode::Verified
@@ -280,9 +282,10 @@ struct KafkaClient {
 
 impl KafkaClient {
     fn build_record(&self, dispatch: &OutgoingEvent<'_>) -> Result<KafkaRecord, SendFault> {
-        let (value, content_type) = match self.is_enveloped {
-            true => (Bytes::from(envelope::to_json(dispatch)?), "application/json"),
-            false => (dispatch.body.clone(), dispatch.content_type),
+        let (value, content_type) = if self.is_enveloped {
+            (Bytes::from(envelope::to_json(dispatch)?), "application/json")
+        } else {
+            (dispatch.body.clone(), dispatch.content_type)
         };
         let key = selector::select_value(dispatch, &self.key).unwrap_or_else(|| {
             let own = [&dispatch.details.ordering_key, &dispatch.event_id];

@@ -173,11 +173,12 @@ impl Adapter for RabbitMq {
                 username: config.credential.text("user").to_owned(),
                 password: config.credential.text("password").to_owned(),
             },
-            mechanism: match client_certificate::is_configured(&config.credential)
+            mechanism: if client_certificate::is_configured(&config.credential)
                 && !config.credential.is_set("password")
             {
-                true => SASLMechanism::External,
-                false => SASLMechanism::Plain,
+                SASLMechanism::External
+            } else {
+                SASLMechanism::Plain
             },
             streams: net.stream_connector(),
             relay: net.relay(),
@@ -246,9 +247,10 @@ impl ExchangePublisher {
             "tenant".into(),
             AMQPValue::LongString(dispatch.tenant.to_owned().into()),
         );
-        let (body, content_type) = match self.is_enveloped {
-            true => (envelope::to_json(dispatch)?, "application/json"),
-            false => (dispatch.body.to_vec(), dispatch.content_type),
+        let (body, content_type) = if self.is_enveloped {
+            (envelope::to_json(dispatch)?, "application/json")
+        } else {
+            (dispatch.body.to_vec(), dispatch.content_type)
         };
         let id = short(&dispatch.event_id)?;
         let properties = BasicProperties::default()
@@ -370,7 +372,8 @@ impl ExchangePublisher {
         };
         let mut pending = Vec::with_capacity(messages.len());
         for message in messages {
-            let (key, properties) = (message.routing_key.clone(), message.properties.clone());
+            let key = message.routing_key.clone();
+            let properties = message.properties.clone();
             let published = channel.basic_publish(self.name.clone(), key, options, &message.body, properties);
             pending.push(published.await);
         }

@@ -142,7 +142,8 @@ mod tests {
 
     #[tokio::test]
     async fn reports_most_informative_failure() {
-        let (code, rejected) = (SendFault::Code("403".to_owned()), SendFault::AddressRefused);
+        let code = SendFault::Code("403".to_owned());
+        let rejected = SendFault::AddressRefused;
         for faults in [
             [code, SendFault::Connect, rejected.clone()],
             [SendFault::Connect, rejected.clone(), rejected],

@@ -145,7 +145,8 @@ impl Adapter for Sqs {
 
     fn field_requiring_format_3(&self, config: &ValidatedConfig) -> Option<&'static str> {
         let settings = &config.settings;
-        let (host, region) = (settings.url("url")?.host_str()?, settings.text("region"));
+        let host = settings.url("url")?.host_str()?;
+        let region = settings.text("region");
         // Older nodes, which support only data format 2, do not know the newer AWS domains. They could not read the
         // region from a URL in such a domain, and would send `AssumeRole` to the queue instead of to STS.
         let is_new = hosts::service_labels(host).is_some() && !hosts::is_domain_known_in_format_2(host);
@@ -209,9 +210,10 @@ impl SqsClient {
         attributes.insert("event_id".to_owned(), text(&dispatch.event_id));
         attributes.insert("event_type".to_owned(), text(dispatch.event_type));
         attributes.insert("content_type".to_owned(), text(dispatch.content_type));
-        let body = match self.is_enveloped {
-            true => envelope::to_json(dispatch)?.into(),
-            false => dispatch.body.clone(),
+        let body = if self.is_enveloped {
+            envelope::to_json(dispatch)?.into()
+        } else {
+            dispatch.body.clone()
         };
         if body.is_empty() {
             return Err(SendFault::Code(rules::EMPTY.to_owned()));
@@ -283,9 +285,10 @@ fn is_valid_sqs_text(text: &str) -> bool {
 /// Returns the FIFO message group id for an ordering key. SQS accepts only ASCII without spaces, so any other key is
 /// replaced with its digest.
 fn message_group_id(key: &str) -> String {
-    match key.bytes().all(|byte| byte.is_ascii_graphic()) {
-        true => key.to_owned(),
-        false => URL_SAFE_NO_PAD.encode(Sha256::digest(key)),
+    if key.bytes().all(|byte| byte.is_ascii_graphic()) {
+        key.to_owned()
+    } else {
+        URL_SAFE_NO_PAD.encode(Sha256::digest(key))
     }
 }
 
@@ -376,9 +379,10 @@ impl HttpDestination for SqsClient {
                 sent.successful.iter().find(is_this),
             ) {
                 (Some(entry), _) => EventSendResult {
-                    fault: Some(SendFault::EventCode(match entry.sender_fault {
-                        true => rules::error_code(&entry.code, &entry.message),
-                        false => rules::server_fault_code(&entry.code),
+                    fault: Some(SendFault::EventCode(if entry.sender_fault {
+                        rules::error_code(&entry.code, &entry.message)
+                    } else {
+                        rules::server_fault_code(&entry.code)
                     })),
                     detail: format!("SQS rejected the message: {}: {}", entry.code, entry.message),
                 },
@@ -398,9 +402,10 @@ impl HttpDestination for SqsClient {
             }
         };
         let replies: Vec<EventSendResult> = (0..events).map(reply).collect();
-        match replies.iter().all(|reply| *reply == EventSendResult::default()) {
-            true => Vec::new(),
-            false => replies,
+        if replies.iter().all(|reply| *reply == EventSendResult::default()) {
+            Vec::new()
+        } else {
+            replies
         }
     }
 }

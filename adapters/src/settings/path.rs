@@ -171,7 +171,8 @@ pub(crate) fn find_all<'a, 'p>(
     payload: &'a [u8],
     paths: impl IntoIterator<Item = Option<&'p PayloadPath>>,
 ) -> Vec<Option<PayloadValue<'a>>> {
-    let (mut found, mut pending) = (Vec::new(), Vec::new());
+    let mut found = Vec::new();
+    let mut pending = Vec::new();
     for (slot, path) in paths.into_iter().enumerate() {
         found.push(None);
         pending.extend(path.map(|path| (slot, path.steps.as_slice())));

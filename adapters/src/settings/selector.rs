@@ -63,9 +63,10 @@ fn to_id_string(field: &RawValue) -> Option<String> {
         return serde_json::from_str(json).ok();
     }
     let double = json.parse().ok()?;
-    match json.contains(['.', 'e', 'E']) || json == "-0" {
-        true => Number::from_f64(double).map(|number| number.to_string()),
-        false => Some(json.to_owned()),
+    if json.contains(['.', 'e', 'E']) || json == "-0" {
+        Number::from_f64(double).map(|number| number.to_string())
+    } else {
+        Some(json.to_owned())
     }
 }
 

@@ -171,9 +171,10 @@ pub(crate) fn validate(
     let unknown = input.keys().filter(|name| !names.contains(&name.as_str()));
     errors.extend(unknown.map(|name| {
         let short: String = name.chars().take(64).collect();
-        let reason = match names.is_empty() {
-            true => "unknown field; no fields are allowed here".to_owned(),
-            false => format!("unknown field; valid fields: {}", names.join(", ")),
+        let reason = if names.is_empty() {
+            "unknown field; no fields are allowed here".to_owned()
+        } else {
+            format!("unknown field; valid fields: {}", names.join(", "))
         };
         InvalidField::new(format!("{path}.{short}"), reason)
     }));

@@ -77,15 +77,14 @@ pub(super) fn minio_steps(names: &DraftReader<'_>, objects: &str, audience: &str
     let Some(principal) = names.principal else {
         return vec![no_issuer_step()];
     };
-    let (resource, subject) = (
-        json_string(&format!("arn:aws:s3:::{objects}")),
-        json_string(principal.subject),
-    );
+    let resource = json_string(&format!("arn:aws:s3:::{objects}"));
+    let subject = json_string(principal.subject);
     let discovery = format!(
         "{}/.well-known/openid-configuration",
         principal.issuer.trim_end_matches('/')
     );
-    let (discovery, client) = (shell_argument(&discovery), shell_argument(audience));
+    let discovery = shell_argument(&discovery);
+    let client = shell_argument(audience);
     vec![
         compatible_service_step(names, audience),
         SetupStep::with_code(
@@ -159,7 +158,8 @@ fn web_identity_steps(names: &mut DraftReader<'_>, allowed: &[(&str, String)]) -
         let parts = [role.as_str(), resource].map(|arn| arn.split(':').nth(index).unwrap_or_default());
         parts.into_iter().find(|part| !part.is_empty())
     };
-    let (partition, account) = (part(1).unwrap_or("aws"), part(4));
+    let partition = part(1).unwrap_or("aws");
+    let account = part(4);
     let replace = account.map_or(
         " Replace the placeholder with the ID of your AWS account.",
         |_| "",
@@ -182,7 +182,8 @@ fn web_identity_steps(names: &mut DraftReader<'_>, allowed: &[(&str, String)]) -
         "arn:{partition}:iam::{account}:oidc-provider/{provider}"
     ));
     let [aud, sub] = ["aud", "sub"].map(|claim| json_string(&format!("{provider}:{claim}")));
-    let (issuer, subject) = (shell_argument(principal.issuer), json_string(principal.subject));
+    let issuer = shell_argument(principal.issuer);
+    let subject = json_string(principal.subject);
     vec![
         SetupStep::with_code(
             "Add the issuer to your AWS account as an OpenID Connect provider, unless you have done so before.",

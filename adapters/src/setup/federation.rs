@@ -31,10 +31,8 @@ pub(super) fn google_access_steps(
             (id, name.as_str(), name.as_str())
         }
     };
-    let (issuer, subject) = (
-        shell_argument(principal.issuer),
-        shell_argument(principal.subject),
-    );
+    let issuer = shell_argument(principal.issuer);
+    let subject = shell_argument(principal.subject);
     let condition = shell_argument(&format!("assertion.sub == {}", json_string(principal.subject)));
     let access = match names.setting("service_account") {
         Some(email) => format!(
@@ -133,10 +131,8 @@ SCOPE=$(az storage account show --name "$ACCOUNT" --query id --output tsv)/blobS
 
 fn managed_identity_step(principal: FederatedPrincipal<'_>, audience: &str) -> SetupStep {
     let name = format!("event-writer-{}", resource_name_suffix(principal));
-    let (issuer, subject) = (
-        shell_argument(principal.issuer),
-        shell_argument(principal.subject),
-    );
+    let issuer = shell_argument(principal.issuer);
+    let subject = shell_argument(principal.subject);
     SetupStep::with_code(
         "To store no key, create a managed identity that trusts only your subject, and grant it access to the \
          container. Set `account`, copy `tenant_id` and `client_id` from the last command's output, and leave the \

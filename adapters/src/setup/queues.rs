@@ -13,9 +13,10 @@ pub(super) fn kafka_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
         .is_some_and(|sasl| sasl.eq_ignore_ascii_case("oauthbearer"));
     let client = names.public_credential_field("client_id").filter(|_| is_oauth);
     let user = client.unwrap_or_else(|| names.user());
-    let note = match template.contains("{type}") {
-        true => " Each event type has its own topic, so repeat this for every type that you receive.",
-        false => "",
+    let note = if template.contains("{type}") {
+        " Each event type has its own topic, so repeat this for every type that you receive."
+    } else {
+        ""
     };
     let account = match names.setting("sasl").filter(|sasl| sasl.starts_with("scram")) {
         Some(sasl) => SetupStep::with_code(
@@ -85,11 +86,10 @@ fn wildcard_pattern(names: &DraftReader<'_>, template: &str, rest: &str) -> (Str
 pub(super) fn nats_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     let template = names.setting_or("subject", "{type}");
     let (subjects, is_complete) = wildcard_pattern(names, &template, ">");
-    let note = match is_complete {
-        true => "",
-        false => {
-            " The command does not cover every event type. Add the subjects of the other event types that you receive, or give the destination's subject a prefix, such as `events.{type}`."
-        }
+    let note = if is_complete {
+        ""
+    } else {
+        " The command does not cover every event type. Add the subjects of the other event types that you receive, or give the destination's subject a prefix, such as `events.{type}`."
     };
     vec![
         SetupStep::with_code(
@@ -116,7 +116,8 @@ pub(super) fn nats_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
 
 pub(super) fn rabbitmq_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     let host = names.url_path().unwrap_or_else(|| "/".to_owned());
-    let (vhost, user) = (json_string(&host), shell_argument(&names.user()));
+    let vhost = json_string(&host);
+    let user = shell_argument(&names.user());
     let queue = |name: &str| {
         format!(
             r#"  "queues": [{{"vhost": {vhost}, "name": {}, "durable": true, "auto_delete": false,
@@ -139,13 +140,14 @@ pub(super) fn rabbitmq_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
             };
             let exchange = exchange.unwrap_or_else(|| "events".to_owned());
             let (binding, is_complete) = wildcard_pattern(names, key.as_deref().unwrap_or("{type}"), "#");
-            let note = match is_complete {
-                true => "",
-                false => {
-                    " The binding below does not cover every event type. Add bindings for the other event types that you receive, or bind `#` to get all of them."
-                }
+            let note = if is_complete {
+                ""
+            } else {
+                " The binding below does not cover every event type. Add bindings for the other event types that you receive, or bind `#` to get all of them."
             };
-            let (name, binding, queue) = (json_string(&exchange), json_string(&binding), queue("orders"));
+            let name = json_string(&exchange);
+            let binding = json_string(&binding);
+            let queue = queue("orders");
             let definitions = format!(
                 r#"  "exchanges": [{{"vhost": {vhost}, "name": {name}, "type": "topic", "durable": true,
                  "auto_delete": false, "arguments": {{}}}}],
@@ -194,9 +196,10 @@ pub(super) fn sqs_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
         .setting("region")
         .or_else(|| labels.nth(1).map(str::to_owned));
     let command = |name: &str| {
-        let fifo = match name.ends_with(".fifo") {
-            true => " --attributes FifoQueue=true",
-            false => "",
+        let fifo = if name.ends_with(".fifo") {
+            " --attributes FifoQueue=true"
+        } else {
+            ""
         };
         let region = region.as_ref().map_or_else(String::new, |region| {
             format!(" --region {}", shell_argument(region))

@@ -115,12 +115,13 @@ pub(super) fn mongodb_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
         .map_or_else(|| database.clone(), |(_, source)| json_string(&source));
     let user = json_string(&names.user());
     let key = names.upsert_key();
-    let (allowed, actions) = match key.is_empty() {
-        true => ("insert documents", r#""insert""#),
-        false => (
+    let (allowed, actions) = if key.is_empty() {
+        ("insert documents", r#""insert""#)
+    } else {
+        (
             "read, insert and update documents",
             r#""insert", "update", "find", "listIndexes""#,
-        ),
+        )
     };
     let mut steps = vec![
         SetupStep::with_code(

@@ -56,12 +56,12 @@ fn column_definitions_with_key(
 
 /// Returns the table's name and columns, and the sentences that end the step that creates the table.
 fn table_layout(names: &mut DraftReader<'_>) -> (String, Vec<(String, EventPart)>, String) {
-    let ((name, note), columns) = (names.table(), names.columns());
-    let types = match columns.iter().any(|(_, part)| part.path().is_some()) {
-        true => {
-            " Each field of the payload has a text column. You can change its type, for example to a number or a timestamp."
-        }
-        false => "",
+    let (name, note) = names.table();
+    let columns = names.columns();
+    let types = if columns.iter().any(|(_, part)| part.path().is_some()) {
+        " Each field of the payload has a text column. You can change its type, for example to a number or a timestamp."
+    } else {
+        ""
     };
     (name, columns, format!("{note}{types}"))
 }
@@ -80,18 +80,17 @@ pub(super) fn postgres_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
         optional: "text",
     };
     let (name, columns, note) = table_layout(names);
-    let (table, user) = (
-        quote::qualified_name(&name, quote::postgres_identifier),
-        quote::postgres_identifier(&names.user()),
-    );
+    let table = quote::qualified_name(&name, quote::postgres_identifier);
+    let user = quote::postgres_identifier(&names.user());
     let schema = name.rsplit('.').nth(1).filter(|schema| *schema != "public");
     let schema = schema.map(quote::postgres_identifier);
     let key = names.upsert_key();
     let definitions =
         column_definitions_with_key(&columns, quote::postgres_identifier, &types, &key, types.name);
-    let (privileges, allowed) = match key.is_empty() {
-        true => ("INSERT", "only insert rows and read their IDs"),
-        false => ("SELECT, INSERT, UPDATE", "use only this table"),
+    let (privileges, allowed) = if key.is_empty() {
+        ("INSERT", "only insert rows and read their IDs")
+    } else {
+        ("SELECT, INSERT, UPDATE", "use only this table")
     };
     let statements = [
         schema
@@ -234,7 +233,8 @@ pub(super) fn snowflake_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
         json: "VARCHAR",
         optional: "VARCHAR",
     };
-    let ((name, columns, note), user) = (table_layout(names), names.user());
+    let (name, columns, note) = table_layout(names);
+    let user = names.user();
     let [database, schema, warehouse, role] = [
         ("database", "shop"),
         ("schema", "PUBLIC"),

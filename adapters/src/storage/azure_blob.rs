@@ -213,10 +213,11 @@ fn container_url_and_auth(
         return Err(invalid("required, unless `settings.client_id` is set".to_owned()));
     }
     let account = StorageAccount::parse(text).map_err(invalid)?;
-    let container = match is_sas_url(text) {
-        true => container_url_from_sas(&account.endpoint, name),
-        false => endpoint::join_path(account.endpoint.as_str(), &format!("{name}/"))
-            .map_err(|reason| format!("BlobEndpoint: {reason}")),
+    let container = if is_sas_url(text) {
+        container_url_from_sas(&account.endpoint, name)
+    } else {
+        endpoint::join_path(account.endpoint.as_str(), &format!("{name}/"))
+            .map_err(|reason| format!("BlobEndpoint: {reason}"))
     };
     Ok((
         container.map_err(invalid)?,

@@ -165,7 +165,9 @@ impl HttpDestination for GcsClient {
             .map(|(name, value)| ((*name).to_owned(), Value::from(*value)))
             .collect();
         let mut resource = json!({ "name": object.name, "contentType": object.content_type });
-        if let Some(resource) = resource.as_object_mut().filter(|_| !metadata.is_empty()) {
+        if let Some(resource) = resource.as_object_mut()
+            && !metadata.is_empty()
+        {
             resource.insert("metadata".to_owned(), metadata.into());
         }
         // Derive the multipart boundary from the payload's digest. A payload cannot contain its own digest, so it

@@ -108,7 +108,8 @@ impl RowGroupColumnWriter<'_> {
         &mut self,
         value: impl Fn(&OutgoingEvent<'_>) -> Option<ByteArray>,
     ) -> Result<(), ParquetError> {
-        let (mut values, mut levels) = (Vec::new(), ColumnLevels::default());
+        let mut values = Vec::new();
+        let mut levels = ColumnLevels::default();
         for value in self.batch.iter().map(value) {
             levels.definition.push(i16::from(value.is_some()));
             values.extend(value);
@@ -127,7 +128,9 @@ impl RowGroupColumnWriter<'_> {
 
     /// Writes the two columns of the map: its keys and its values.
     fn write_attributes(&mut self) -> Result<(), ParquetError> {
-        let (mut keys, mut values, mut levels) = (Vec::new(), Vec::new(), ColumnLevels::default());
+        let mut keys = Vec::new();
+        let mut values = Vec::new();
+        let mut levels = ColumnLevels::default();
         for event in self.batch {
             if event.details.attributes.is_empty() {
                 levels.definition.push(0);

@@ -249,8 +249,10 @@ struct S3Client {
 impl S3Client {
     fn from_config(config: &ValidatedConfig, net: &OutboundNetwork) -> Result<Self, Vec<InvalidField>> {
         let settings = &config.settings;
-        let (region, endpoint) = (settings.text("region"), settings.url("endpoint"));
-        let (bucket, kms_key) = (settings.text("bucket"), settings.text("kms_key_id"));
+        let region = settings.text("region");
+        let endpoint = settings.url("endpoint");
+        let bucket = settings.text("bucket");
+        let kms_key = settings.text("kms_key_id");
         let encryption = match (settings.text("encryption"), kms_key) {
             (encryption, "") => encryption,
             ("", _) => "aws:kms",

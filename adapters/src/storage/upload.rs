@@ -252,11 +252,10 @@ impl<S: ObjectStore> Uploader<S> {
 
 /// Explains why no request could be built for these events.
 fn unsendable_reason(batch: &[OutgoingEvent<'_>]) -> &'static str {
-    match batch.iter().any(|event| to_datetime(event.time()).is_err()) {
-        true => {
-            "the event's time is later than 9999-12-30T22:00:00Z, the latest that a line of JSON can hold"
-        }
-        false => "the event cannot be written as an object",
+    if batch.iter().any(|event| to_datetime(event.time()).is_err()) {
+        "the event's time is later than 9999-12-30T22:00:00Z, the latest that a line of JSON can hold"
+    } else {
+        "the event cannot be written as an object"
     }
 }
 

@@ -347,7 +347,8 @@ impl BigQueryApi {
             id.push('-');
             id.extend(digest.iter().take(16).map(|byte| format!("{byte:02x}")));
         }
-        let (id, members) = (quote::json_string(&id), members.join(","));
+        let id = quote::json_string(&id);
+        let members = members.join(",");
         Ok(format!(r#"{{"insertId":{id},"json":{{{members}}}}}"#))
     }
 }
@@ -388,9 +389,10 @@ impl HttpDestination for BigQueryApi {
 
     fn error_code(&self, response: &HttpResponse) -> Option<String> {
         let is_whole = || serde_json::from_slice::<InsertAllResponse>(&response.excerpt).is_ok();
-        match response.status.is_success() {
-            true => (!is_whole()).then(|| UNREADABLE.to_owned()),
-            false => code_for_classification(&SPEC, &google::error_reason(response)?, response.status),
+        if response.status.is_success() {
+            (!is_whole()).then(|| UNREADABLE.to_owned())
+        } else {
+            code_for_classification(&SPEC, &google::error_reason(response)?, response.status)
         }
     }
 
@@ -420,9 +422,10 @@ impl HttpDestination for BigQueryApi {
                 location,
                 message,
             }) => EventSendResult {
-                fault: Some(SendFault::EventCode(match message.starts_with(NO_COLUMN) {
-                    true => NO_COLUMN.to_owned(),
-                    false => truncate_code(reason),
+                fault: Some(SendFault::EventCode(if message.starts_with(NO_COLUMN) {
+                    NO_COLUMN.to_owned()
+                } else {
+                    truncate_code(reason)
                 })),
                 detail: format!("BigQuery rejected the row: {reason} {location}: {message}"),
             },

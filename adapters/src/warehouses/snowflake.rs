@@ -316,7 +316,8 @@ impl SnowflakeApi {
         let row = format!("({})", vec!["?"; names.len()].join(", "));
         let rows = vec![row; batch.len()].join(", ");
         let selected = self.select_list(types);
-        let (names_list, source_list) = (names.join(", "), source_columns.join(", "));
+        let names_list = names.join(", ");
+        let source_list = source_columns.join(", ");
         let mut columns = self.columns.iter().zip(&source_columns);
         let id = columns.find(|((_, part), _)| **part == EventPart::Id);
         match id {
@@ -339,9 +340,10 @@ impl SnowflakeApi {
             return "*".to_owned();
         }
         let selected = self.columns.keys().zip(1_usize..).map(|(column, number)| {
-            match types.get(column).is_some_and(types::is_variant) {
-                true => format!("PARSE_JSON(column{number}) AS column{number}"),
-                false => format!("column{number}"),
+            if types.get(column).is_some_and(types::is_variant) {
+                format!("PARSE_JSON(column{number}) AS column{number}")
+            } else {
+                format!("column{number}")
             }
         });
         selected.collect::<Vec<_>>().join(", ")
@@ -427,7 +429,8 @@ impl HttpDestination for SnowflakeApi {
             return status.is_success().then(|| rules::UNREADABLE.to_owned());
         };
         let text = |name| body.get(name).and_then(Value::as_str).unwrap_or_default();
-        let (code, state) = (text("code"), text("sqlState"));
+        let code = text("code");
+        let state = text("sqlState");
         // The SQLSTATE classes 00 (success) and 01 (warning) are not errors.
         let state_is_error = !matches!(state.get(..2), None | Some("00" | "01"));
         let is_error = state_is_error || body.get("success") == Some(&Value::Bool(false));

@@ -164,10 +164,8 @@ mod tests {
 
     #[test]
     fn event_type_header_uses_prefix() {
-        let (plain, svix) = (
-            preview_headers("", &[]),
-            preview_headers(r#","header_prefix":"Svix-""#, &[]),
-        );
+        let plain = preview_headers("", &[]);
+        let svix = preview_headers(r#","header_prefix":"Svix-""#, &[]);
 
         assert_eq!(plain["webhook-event-type"], "Order_v-2.paid");
         assert_eq!(svix["svix-event-type"], "Order_v-2.paid");

@@ -65,7 +65,8 @@ async fn plain_http_fails_over_to_second_address() {
     let (_silent, net) = network_with_silent_first_address(port, Duration::from_secs(2)).await;
     let link = open_webhook(&format!("http://hooks.example:{port}/"), &net);
 
-    let (first, second) = (send_sample_event(&*link).await, send_sample_event(&*link).await);
+    let first = send_sample_event(&*link).await;
+    let second = send_sample_event(&*link).await;
 
     assert_ne!(classify_result(&first), Outcome::Delivered);
     // The client closes the first connection in the background, so a third attempt may be needed.

@@ -45,11 +45,9 @@ async fn start_mtls_receiver(
         )
         .unwrap();
     config.alpn_protocols = vec![protocol.to_vec()];
-    let (acceptor, listener, peers) = (
-        TlsAcceptor::from(Arc::new(config)),
-        listen().await,
-        PeerCertificates::default(),
-    );
+    let acceptor = TlsAcceptor::from(Arc::new(config));
+    let listener = listen().await;
+    let peers = PeerCertificates::default();
     let url = format!("https://hooks.example:{}/", listener.local_addr().unwrap().port());
     let seen = Arc::clone(&peers);
     tokio::spawn(async move {
@@ -88,11 +86,9 @@ fn open_webhook(
 #[tokio::test]
 async fn each_destination_uses_its_own_certificate() {
     for version in [&TLS12, &TLS13] {
-        let (net, ann, bob) = (
-            network_trusting(&[CERTIFICATE], "hooks.example"),
-            generate_identity(),
-            generate_identity(),
-        );
+        let net = network_trusting(&[CERTIFICATE], "hooks.example");
+        let ann = generate_identity();
+        let bob = generate_identity();
         let (url, peers) = start_mtls_receiver(version, b"http/1.1", &[&ann]).await;
         let [anns, bobs, anonymous] =
             [Some(&ann), Some(&bob), None].map(|client| open_webhook(&url, client, &net));
@@ -109,11 +105,9 @@ async fn each_destination_uses_its_own_certificate() {
 
 #[tokio::test]
 async fn reports_missing_or_rejected_certificate() {
-    let (net, trusted, other) = (
-        network_trusting(&[CERTIFICATE], "hooks.example"),
-        generate_identity(),
-        generate_identity(),
-    );
+    let net = network_trusting(&[CERTIFICATE], "hooks.example");
+    let trusted = generate_identity();
+    let other = generate_identity();
     for (version, protocol) in [
         (&TLS12, "http/1.1"),
         (&TLS13, "http/1.1"),

@@ -24,10 +24,8 @@ use crate::webhook::classify_result;
 async fn hanging_destination_does_not_block_others() {
     let receiver = Http2Receiver::start_with_response(Response::new(())).await;
     let net = receiver.net();
-    let (hanging, other) = (
-        open_webhook(&receiver.url(), &net),
-        open_webhook(&receiver.url(), &net),
-    );
+    let hanging = open_webhook(&receiver.url(), &net);
+    let other = open_webhook(&receiver.url(), &net);
     assert_eq!(
         classify_result(&send_sample_event(&*hanging).await),
         Outcome::Delivered
@@ -69,10 +67,8 @@ async fn cancelled_queued_request_is_never_sent() {
 
 #[tokio::test]
 async fn dropping_client_closes_connections() {
-    let (plain, secure) = (
-        MockReceiver::start_with_status(200, "").await,
-        Http2Receiver::start_with_response(Response::new(())).await,
-    );
+    let plain = MockReceiver::start_with_status(200, "").await;
+    let secure = Http2Receiver::start_with_response(Response::new(())).await;
     let net = secure.net();
     let links = [
         open_webhook(&plain.url(), &net),

@@ -150,7 +150,8 @@ fn render_spec_tables(spec: &AdapterSpec) -> String {
 }
 
 fn field_section(title: &str, fields: &[FieldSpec]) -> String {
-    let (mut rows, mut shared) = (String::new(), Vec::new());
+    let mut rows = String::new();
+    let mut shared = Vec::new();
     for field in fields {
         let FieldSpec { name, form, docs, .. } = field;
         let default = match field.presence {

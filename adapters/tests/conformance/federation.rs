@@ -370,7 +370,8 @@ async fn network_with_mock_proxy(hosts: &[&str]) -> (OutboundNetwork, Arc<Mutex<
     tokio::spawn(async move {
         loop {
             let (stream, _) = listener.accept().await.unwrap();
-            let (acceptor, log) = (acceptor.clone(), Arc::clone(&log));
+            let acceptor = acceptor.clone();
+            let log = Arc::clone(&log);
             // Errors are ignored, because the client closes its connections.
             tokio::spawn(async move { drop(serve_token_tunnel(stream, acceptor, log).await) });
         }

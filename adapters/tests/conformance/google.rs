@@ -116,11 +116,10 @@ async fn serve_mock_google(
             seen.push(request);
             seen.iter().filter(|seen| seen.line.contains("/token")).count()
         };
-        let response = match is_for_token {
-            true => {
-                json!({ "access_token": format!("token-{issued}"), "expires_in": lifetime_secs, "token_type": "Bearer" })
-            }
-            false => json!({ "kind": "storage#object" }),
+        let response = if is_for_token {
+            json!({ "access_token": format!("token-{issued}"), "expires_in": lifetime_secs, "token_type": "Bearer" })
+        } else {
+            json!({ "kind": "storage#object" })
         };
         stream
             .write_all(&response_bytes(200, "", response.to_string().as_bytes()))

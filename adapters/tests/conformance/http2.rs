@@ -41,7 +41,8 @@ impl Http2Receiver {
         tokio::spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
-                let (receiver, response) = (receiver.clone(), response.clone());
+                let receiver = receiver.clone();
+                let response = response.clone();
                 tokio::spawn(async move {
                     receiver.open.fetch_add(1, Ordering::Relaxed);
                     receiver.serve(stream, response).await;
@@ -63,7 +64,8 @@ impl Http2Receiver {
             return;
         };
         while let Some(Ok((request, mut respond))) = connection.accept().await {
-            let (receiver, response) = (self.clone(), response.clone());
+            let receiver = self.clone();
+            let response = response.clone();
             tokio::spawn(async move {
                 let mut body = request.into_body();
                 let mut read = Vec::new();

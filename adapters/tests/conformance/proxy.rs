@@ -94,7 +94,8 @@ fn proxied_network(proxy: EgressProxy, host: &str, allowed: &str) -> OutboundNet
 #[tokio::test]
 async fn tunnels_to_checked_ip_with_tls_host_name() {
     let mock_proxy = MockProxy::start(None).await;
-    let (connections, bodies): (_, Arc<Mutex<Vec<_>>>) = (Arc::default(), Arc::default());
+    let connections = Arc::default();
+    let bodies: Arc<Mutex<Vec<_>>> = Arc::default();
     let address = start_http2_receiver(connections, Arc::clone(&bodies)).await;
     let proxy = mock_proxy.proxy().with_credentials("node:hunter2").unwrap();
     let net = proxied_network(proxy, "hooks.example", "127.0.0.0/8");

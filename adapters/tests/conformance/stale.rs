@@ -50,7 +50,8 @@ async fn resends_same_request_after_stale_connection() {
         let seen = receiver.requests();
         assert_eq!(seen.len(), 6 + 3, "{seen:?}");
         for lost_index in [1, 4, 7] {
-            let (lost, again) = (&seen[lost_index], &seen[lost_index + 1]);
+            let lost = &seen[lost_index];
+            let again = &seen[lost_index + 1];
             assert_ne!(lost.connection, again.connection);
             assert_eq!((&lost.headers, &lost.body), (&again.headers, &again.body));
         }
@@ -140,7 +141,8 @@ async fn resends_after_http2_connection_closes() {
         SecondRequestAction::GoAway,
         SecondRequestAction::Reset(h2::Reason::REFUSED_STREAM),
     ] {
-        let (connections, bodies) = (Arc::<AtomicUsize>::default(), Arc::default());
+        let connections = Arc::<AtomicUsize>::default();
+        let bodies = Arc::default();
         let address = start_http2_receiver_with(end, Arc::clone(&connections), bodies).await;
         let url = format!("https://hooks.example:{}/", address.port());
         let link = open_webhook(&url, &tls::network_trusting(&[CERTIFICATE], "hooks.example"));
@@ -158,7 +160,8 @@ async fn resends_after_http2_connection_closes() {
 
 #[tokio::test]
 async fn no_resend_after_http2_stream_reset() {
-    let (connections, bodies) = (Arc::<AtomicUsize>::default(), Arc::default());
+    let connections = Arc::<AtomicUsize>::default();
+    let bodies = Arc::default();
     let end = SecondRequestAction::Reset(h2::Reason::INTERNAL_ERROR);
     let address = start_http2_receiver_with(end, Arc::clone(&connections), bodies).await;
     let url = format!("https://hooks.example:{}/", address.port());

@@ -28,10 +28,16 @@ fn error_response(status: u16, code: &str) -> ScriptedResponse {
 
 #[tokio::test]
 async fn remembers_virtual_host_requirement() {
-    let receiver = MockReceiver::start(|seen| match seen.header("host").unwrap().starts_with("events.") {
-        false => error_response(403, "SecondLevelDomainForbidden"),
-        true if seen.header("if-none-match").is_some() => error_response(400, "NotImplemented"),
-        true => ScriptedResponse::Complete(response_bytes(200, "", b"")),
+    let receiver = MockReceiver::start(|seen| {
+        if seen.header("host").unwrap().starts_with("events.") {
+            if seen.header("if-none-match").is_some() {
+                error_response(400, "NotImplemented")
+            } else {
+                ScriptedResponse::Complete(response_bytes(200, "", b""))
+            }
+        } else {
+            error_response(403, "SecondLevelDomainForbidden")
+        }
     })
     .await;
     let hosts = ["store.example", "events.store.example"];

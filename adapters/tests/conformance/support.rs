@@ -94,8 +94,9 @@ impl MockReceiver {
             async move {
                 for connection in 0.. {
                     let (stream, _) = listener.accept().await.unwrap();
-                    let (seen, script, flooded) =
-                        (Arc::clone(&seen), Arc::clone(&script), Arc::clone(&flooded));
+                    let seen = Arc::clone(&seen);
+                    let script = Arc::clone(&script);
+                    let flooded = Arc::clone(&flooded);
                     let open = Arc::clone(&open);
                     open.fetch_add(1, Ordering::Relaxed);
                     tokio::spawn(async move {

@@ -86,7 +86,8 @@ pub(crate) async fn start_http2_receiver_with(
     tokio::spawn(async move {
         loop {
             let (stream, _) = listener.accept().await.unwrap();
-            let (acceptor, bodies) = (acceptor.clone(), Arc::clone(&bodies));
+            let acceptor = acceptor.clone();
+            let bodies = Arc::clone(&bodies);
             connections.fetch_add(1, Ordering::Relaxed);
             tokio::spawn(async move {
                 let Ok(stream) = acceptor.accept(stream).await else {
@@ -131,7 +132,8 @@ pub(crate) async fn start_http2_receiver_with(
 
 #[tokio::test]
 async fn http2_multiplexes_over_one_connection() {
-    let (connections, bodies) = (Arc::default(), Arc::default());
+    let connections = Arc::default();
+    let bodies = Arc::default();
     let address = start_http2_receiver(Arc::clone(&connections), Arc::clone(&bodies)).await;
     let url = format!("https://hooks.example:{}/", address.port());
     let link = open_webhook(&url, &network_trusting(&[CERTIFICATE], "hooks.example"));
@@ -147,7 +149,8 @@ async fn http2_multiplexes_over_one_connection() {
 
 #[tokio::test]
 async fn rejects_untrusted_or_mismatched_certificate() {
-    let (connections, bodies): (_, Arc<Mutex<Vec<_>>>) = (Arc::default(), Arc::default());
+    let connections = Arc::default();
+    let bodies: Arc<Mutex<Vec<_>>> = Arc::default();
     let address = start_http2_receiver(connections, Arc::clone(&bodies)).await;
     for (roots, name) in [(&[][..], "hooks.example"), (&[CERTIFICATE][..], "other.example")] {
         let url = format!("https://{name}:{}/", address.port());

@@ -37,7 +37,8 @@ impl Fault for PowerFault {
         for node in &mut targeted.nodes {
             node.kill();
         }
-        let (mut files, mut bytes) = (0, 0);
+        let mut files = 0;
+        let mut bytes = 0;
         for node in &targeted.nodes {
             let cut = node
                 .shim()

@@ -41,9 +41,11 @@ pub(super) fn render_svg(history: &History) -> String {
          and latencies over time, with faults\">"
     );
     for fault in &history.faults {
-        let (from, to) = (to_x(fault.began), to_x(fault.ended));
+        let from = to_x(fault.began);
+        let to = to_x(fault.ended);
         for panel in [RATES, LATENCIES] {
-            let (width, panel_height) = (to - from, panel.bottom - panel.top);
+            let width = to - from;
+            let panel_height = panel.bottom - panel.top;
             append(
                 &mut svg,
                 &format!(
@@ -55,7 +57,8 @@ pub(super) fn render_svg(history: &History) -> String {
     }
     let step = tick_interval(seconds.end / SECOND);
     for tick in (0..=seconds.end / SECOND).step_by(usize::try_from(step).unwrap_or(1)) {
-        let (x, y) = (to_x(tick * SECOND), height - 6.0);
+        let x = to_x(tick * SECOND);
+        let y = height - 6.0;
         append(
             &mut svg,
             &format!(
@@ -112,7 +115,8 @@ pub(super) fn render_svg(history: &History) -> String {
     for (lane, faults) in (0_u32..).zip(&lanes) {
         let y = LANES_TOP + LANE_HEIGHT * f64::from(lane);
         for fault in faults {
-            let (x, to) = (to_x(fault.began), to_x(fault.ended));
+            let x = to_x(fault.began);
+            let to = to_x(fault.ended);
             let width = (to - x).max(2.0);
             let name = if to_f64(fault.fault.len()) * CHAR_WIDTH < width {
                 fault.fault.as_str()
@@ -267,7 +271,8 @@ fn svg_path(values: &TimeSeries, to_x: impl Fn(Micros) -> f64, to_y: impl Fn(f64
     let mut is_drawing = false;
     for (second, value) in (0_u64..).zip(values) {
         if let Some(value) = value {
-            let (x, y) = (to_x(second), to_y(*value));
+            let x = to_x(second);
+            let y = to_y(*value);
             // An isolated point is drawn as a zero-length line with round caps.
             let step = if is_drawing {
                 format!("L{x:.1} {y:.1}")

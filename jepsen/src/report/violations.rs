@@ -101,10 +101,8 @@ fn write_event_timeline(page: &mut String, history: &History, event: &str) {
         );
         steps.push((attempt.started.saturating_sub(history.run.began_unix), "", text));
     }
-    let (first, last) = (
-        steps.iter().map(|(at, ..)| *at).min().unwrap_or_default(),
-        steps.iter().map(|(at, ..)| *at).max().unwrap_or_default(),
-    );
+    let first = steps.iter().map(|(at, ..)| *at).min().unwrap_or_default();
+    let last = steps.iter().map(|(at, ..)| *at).max().unwrap_or_default();
     let nearby_faults = history
         .faults
         .iter()

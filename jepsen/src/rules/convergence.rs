@@ -35,7 +35,9 @@ impl Rule for ConvergenceRule {
         }
         finding.inconclusive.extend(describe_unread_nodes(history));
         let mut read = history.replicas.iter().filter(|replica| replica.failed.is_none());
-        if let Some(first) = read.next().filter(|_| history.has_final_state()) {
+        if let Some(first) = read.next()
+            && history.has_final_state()
+        {
             for other in read.filter(|other| other.hash != first.hash) {
                 let text = format!(
                     "the nodes' data differs: node {} has {} deliveries and attempts, and node {} has {}",

@@ -24,7 +24,9 @@ impl Rule for DuplicatesRule {
 
     fn check(&self, indexed: &IndexedHistory<'_>) -> RuleResult {
         let mut finding = RuleResult::default();
-        let (mut duplicates, mut late, mut inconclusive) = (0, 0, 0);
+        let mut duplicates = 0;
+        let mut late = 0;
+        let mut inconclusive = 0;
         for (delivery_key, arrivals) in &indexed.arrivals {
             let accepted: Vec<&EventArrival> = arrivals
                 .iter()
@@ -91,7 +93,8 @@ impl Rule for DuplicatesRule {
         }
         let arrivals = indexed.history.arrivals.len();
         finding.checked = (arrivals > 0).then(|| {
-            let (arrivals, duplicates) = (format_count(arrivals, "arrival"), format_count(duplicates, "duplicate"));
+            let arrivals = format_count(arrivals, "arrival");
+let duplicates = format_count(duplicates, "duplicate");
             match late {
                 0 => format!("{arrivals}, {duplicates}"),
                 _ => {

@@ -37,11 +37,9 @@ pub(crate) fn valid_history() -> History {
         ..History::default()
     };
     for number in 1..=12 {
-        let (event, body, at) = (
-            format!("evt_{number}"),
-            format!("body-{number}"),
-            number * 100_000 + 1_000_000,
-        );
+        let event = format!("evt_{number}");
+        let body = format!("body-{number}");
+        let at = number * 100_000 + 1_000_000;
         history.publishes.push(PublishCall {
             began: at,
             ended: at + 5_000,

@@ -44,10 +44,8 @@ impl Rule for NoLossRule {
                     .push(Violation::for_event(event, Some(publish.ended), text));
             }
         }
-        let (events, deliveries) = (
-            format_count(indexed.accepted.len(), "event"),
-            format_count(deliveries, "delivery"),
-        );
+        let events = format_count(indexed.accepted.len(), "event");
+        let deliveries = format_count(deliveries, "delivery");
         finding.checked = (!indexed.accepted.is_empty()).then(|| format!("{events}, {deliveries}"));
         finding
     }

@@ -28,7 +28,8 @@ impl Rule for OnlyPublishedEventsRule {
 }
 
 fn describe_unexpected_arrival(indexed: &IndexedHistory<'_>, arrival: &EventArrival) -> Option<String> {
-    let (event, destination) = (&arrival.event, &arrival.destination);
+    let event = &arrival.event;
+    let destination = &arrival.destination;
     if arrival.signed_by.is_empty() {
         return Some(format!(
             "{event} arrived at {destination} with an invalid signature or password"

@@ -100,7 +100,9 @@ async fn send_command(
     kind: CommandKind,
     request_id: &str,
 ) -> Result<Option<String>, ClientError> {
-    let (tenant, destination, request_id) = (tenant.to_owned(), LEDGER.to_owned(), request_id.to_owned());
+    let tenant = tenant.to_owned();
+    let destination = LEDGER.to_owned();
+    let request_id = request_id.to_owned();
     match kind {
         CommandKind::Pause => {
             let request = v1::PauseDestinationRequest {

@@ -7,10 +7,8 @@ impl CountBackfillResponse {
     pub fn plus(mut self, earlier: &Self) -> Self {
         self.to_send += earlier.to_send;
         self.filter_failed += earlier.filter_failed;
-        let (sum, more) = (
-            self.skipped.get_or_insert_default(),
-            earlier.skipped.unwrap_or_default(),
-        );
+        let sum = self.skipped.get_or_insert_default();
+        let more = earlier.skipped.unwrap_or_default();
         sum.already_routed += more.already_routed;
         sum.no_route += more.no_route;
         sum.filtered += more.filtered;

@@ -149,7 +149,8 @@ pub fn read(text: &str, defaults: Defaults<'_>) -> Result<Batch, Fault> {
 /// Rejects a payload that is larger than any node can be configured to accept, so that the client does not send it in
 /// vain.
 pub fn fits(payload_bytes: usize) -> Result<(), String> {
-    let (hard_max, default_max) = (limits::PAYLOAD_BYTES_HARD_MAX, limits::PAYLOAD_BYTES_DEFAULT);
+    let hard_max = limits::PAYLOAD_BYTES_HARD_MAX;
+    let default_max = limits::PAYLOAD_BYTES_DEFAULT;
     if payload_bytes <= hard_max {
         return Ok(());
     }
@@ -162,10 +163,8 @@ pub fn fits(payload_bytes: usize) -> Result<(), String> {
 fn parse_event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
     let parts: RawEventFields<'_> =
         serde_json::from_str(json).map_err(|error| message_without_position(&error))?;
-    let (text, base64) = (
-        parse_string("text", parts.text)?,
-        parse_string("base64", parts.base64)?,
-    );
+    let text = parse_string("text", parts.text)?;
+    let base64 = parse_string("base64", parts.base64)?;
     // Some programs write null for an absent field, so ignore `"data": null` if `text` or `base64` is set.
     let is_omitted = |data: &&RawValue| data.get() == "null" && (text.is_some() || base64.is_some());
     let payload = match (parts.data.filter(|data| !is_omitted(data)), text, base64) {

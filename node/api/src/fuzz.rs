@@ -84,7 +84,8 @@ fn parses_any_path_and_query_within_limits() {
         "GET /v1/tenants/a%2Eb/events?event_types=a&event_types=b&consistency.at_least=x",
     ];
     let generate = |random: &mut FuzzRng| {
-        let (binding, mut query) = (random.pick(bindings()), Vec::new());
+        let binding = random.pick(bindings());
+        let mut query = Vec::new();
         append_query_parameters("", &random_message(&binding.input(), random), &mut query);
         let path = binding.path.replace(['{', '}'], "");
         format!("{} {path}?{}", binding.method, query.join("&")).into_bytes()
@@ -116,10 +117,8 @@ fn json_parser_matches_serde_json() {
         .with_cases(400)
         .with_memory_limit(MIB, 160)
         .run(|input| {
-            let (parsed, length) = (
-                pushrail_model::json::parse(input),
-                pushrail_model::json::count_top_level_items(input),
-            );
+            let parsed = pushrail_model::json::parse(input);
+            let length = pushrail_model::json::count_top_level_items(input);
             if let Ok(Json::Array(array)) = &parsed {
                 assert_eq!(array.len(), length);
             }
@@ -213,7 +212,8 @@ fn has_misframed_map(descriptor: &prost_reflect::MessageDescriptor, mut message:
     use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 
     while let Ok((number, wire_type)) = decode_key(&mut message) {
-        let (field, mut value) = (descriptor.get_field(number), message);
+        let field = descriptor.get_field(number);
+        let mut value = message;
         if wire_type != WireType::LengthDelimited && field.as_ref().is_some_and(|field| field.is_map()) {
             return true;
         }
@@ -240,7 +240,8 @@ fn tenant_scan_finds_all_decoded_tenants() {
     let generate = |random: &mut FuzzRng| {
         let index = random.below(bindings().len());
         // Concatenate two requests. Protobuf merges them into one, in which fields can occur twice.
-        let (first, second) = (encoded(index, random), encoded(index, random));
+        let first = encoded(index, random);
+        let second = encoded(index, random);
         [vec![u8::try_from(index).unwrap()], first, second].concat()
     };
     let index_of = |name: &str| {

@@ -197,7 +197,8 @@ impl Binding {
     fn field_name_for_parameter(&self, name: &str) -> String {
         let (actual, rest) = name.split_at(name.find(['[', '.']).unwrap_or(name.len()));
         let singular = if actual == "type" { "event_type" } else { actual };
-        let (input, plural) = (self.input(), format!("{singular}s"));
+        let input = self.input();
+        let plural = format!("{singular}s");
         let field = input.get_field_by_name(actual);
         let field = field.or_else(|| input.get_field_by_name(singular)).or_else(|| {
             let field = input.get_field_by_name(&plural);
@@ -308,9 +309,10 @@ pub fn find(method: &str, path: &str) -> Found<'static> {
             others.insert(binding.method, ());
         }
     }
-    match others.is_empty() {
-        true => Found::Nothing,
-        false => Found::Others(others.into_keys().collect()),
+    if others.is_empty() {
+        Found::Nothing
+    } else {
+        Found::Others(others.into_keys().collect())
     }
 }
 

@@ -57,9 +57,12 @@ pub fn of<M: Message + Name>(message: &M) -> Json {
 
 /// Converts an enum value to JSON. `DELIVERY_STATE_DEAD` becomes `"dead"`, and the unspecified value becomes null.
 fn enum_to_json(choice: &EnumDescriptor, number: i32) -> Json {
-    let Some(value) = choice.get_value(number).filter(|_| number != 0) else {
+    let Some(value) = choice.get_value(number) else {
         return Json::Null;
     };
+    if number == 0 {
+        return Json::Null;
+    }
     json!(enum_short_name(choice, value.name()))
 }
 
@@ -315,7 +318,8 @@ mod tests {
             ..v1::Event::default()
         };
 
-        let (destination, event) = (of(&destination), of(&event));
+        let destination = of(&destination);
+        let event = of(&event);
 
         assert_eq!(
             (&destination["settings"]["url"], &destination["state"]),

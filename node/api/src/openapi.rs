@@ -211,7 +211,8 @@ fn problem_schema() -> Json {
 /// Returns an endpoint's operation ID. If a method has several endpoints, the IDs of all but the first get a numeric
 /// suffix.
 fn operation_id(binding: &Binding) -> String {
-    let (service, method) = (binding.descriptor.parent_service(), binding.descriptor.name());
+    let service = binding.descriptor.parent_service();
+    let method = binding.descriptor.name();
     match binding.index {
         0 => format!("{}_{method}", service.name()),
         index => format!("{}_{method}{}", service.name(), index + 1),

@@ -84,9 +84,10 @@ fn count_fields(
 fn next_key(message: &mut &[u8]) -> Result<(u32, WireType), ()> {
     // Check for the end of the message before calling `decode_key`. At the end, `decode_key` would build an error
     // value, which takes longer than counting all of the message's fields.
-    match message.is_empty() {
-        true => Err(()),
-        false => decode_key(message).map_err(drop),
+    if message.is_empty() {
+        Err(())
+    } else {
+        decode_key(message).map_err(drop)
     }
 }
 

@@ -122,7 +122,8 @@ fn parse_run_time(text: &str) -> Result<Duration, String> {
 }
 
 fn parse_payload_size(text: &str) -> Result<usize, String> {
-    let (min, max) = (load::PAYLOAD_BYTES_MIN, 1024 * 1024);
+    let min = load::PAYLOAD_BYTES_MIN;
+    let max = 1024 * 1024;
     let size = parse_size(text).filter(|size| (min..=max).contains(size));
     size.ok_or_else(|| format!("allowed sizes: {}", describe_size_range(min, max)))
 }

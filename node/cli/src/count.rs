@@ -149,7 +149,8 @@ fn render_counts(
         }
     }
     if !text.is_empty() {
-        let (since, until) = (times.format_time(since), times.format_time(counted.until));
+        let since = times.format_time(since);
+        let until = times.format_time(counted.until);
         text = format!("{noun} from {since} to {until}\n\n{text}\n");
     }
     let estimate = Duration::from_secs(to_replay.div_ceil(rate_limit.max(1).into()));

@@ -146,9 +146,10 @@ impl Resource for Delivery {
             self.destination.clone(),
             self.event_type.clone(),
             times.format_time(self.accepted),
-            match self.excluded {
-                true => "excluded".to_owned(),
-                false => format::humanize(&format::delivery_state(self.state)),
+            if self.excluded {
+                "excluded".to_owned()
+            } else {
+                format::humanize(&format::delivery_state(self.state))
             },
             times.format_time(self.due.or(self.ended)),
             self.run.to_string(),

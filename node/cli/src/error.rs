@@ -148,7 +148,8 @@ impl CliError {
                 .map(|item| format!("{}: {}", item.field, item.description));
             this.notes.extend(descriptions);
         }
-        let (reason, accepted) = (failure::reason(status), failure::accepted(status));
+        let reason = failure::reason(status);
+        let accepted = failure::accepted(status);
         let was_applied = [Some(FENCE_PENDING.name), Some(STATE_BEHIND.name)].contains(&reason.as_deref());
         this.is_committed = was_applied && accepted == Some(Accepted::Unknown);
         this.add_acceptance_note(accepted);
@@ -178,7 +179,8 @@ impl CliError {
             self.exit,
             ExitKind::Unavailable | ExitKind::TimedOut | ExitKind::Failed
         );
-        let (unknown, certain) = (mentions("unknown whether"), mentions("not accepted"));
+        let unknown = mentions("unknown whether");
+        let certain = mentions("not accepted");
         match accepted {
             Some(Accepted::Unknown) if certain => self.notes.push(UNKNOWN_ON_OTHER_NODE.to_owned()),
             Some(Accepted::Unknown) if !unknown => self.notes.push(UNKNOWN.to_owned()),

@@ -128,11 +128,9 @@ fn write_routing(text: &mut String, decisions: &[RoutingDecision], routes: Route
             .max()
             .unwrap_or_default()
     };
-    let (ids, patterns, targets) = (
-        widest(|decision| &decision.route),
-        widest(|decision| &decision.pattern),
-        widest(|decision| &decision.destination),
-    );
+    let ids = widest(|decision| &decision.route);
+    let patterns = widest(|decision| &decision.pattern);
+    let targets = widest(|decision| &decision.destination);
     for decision in shown {
         let (mark, reason) = match decision.reason() {
             DecisionReason::Matched => ("+", "matched"),
@@ -203,7 +201,8 @@ pub(crate) fn write_delivery(
         .as_ref()
         .map_or("", |explained| explained.settings.as_str());
     let has_url = pushrail_model::json::parse(settings).is_ok_and(|settings| settings["url"].is_string());
-    let (mut run, mut previous) = (0, None);
+    let mut run = 0;
+    let mut previous = None;
     for attempt in &explained.attempts {
         if attempt.run != run {
             run = attempt.run;

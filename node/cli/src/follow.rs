@@ -78,7 +78,8 @@ impl<'a> RetryingCaller<'a> {
         &mut self,
         send: impl AsyncFn(&Client) -> Result<P, ClientError>,
     ) -> Result<P, CliError> {
-        let (mut silent_since, mut has_warned) = (None, false);
+        let mut silent_since = None;
+        let mut has_warned = false;
         loop {
             match send(&self.client).await {
                 Ok(response) => {

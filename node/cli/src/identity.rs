@@ -55,9 +55,12 @@ impl IdentityFlag {
 
     /// Like [`Self::fetch_decryptor`], for an event that was already fetched with its payload.
     pub(crate) fn decryptor_for(&self, event: &Event) -> Result<Option<EventDecryptor>, CliError> {
-        let Some(path) = self.identity.as_ref().filter(|_| event.sealed) else {
+        let Some(path) = self.identity.as_ref() else {
             return Ok(None);
         };
+        if !event.sealed {
+            return Ok(None);
+        }
         let text = input::read_text(path)?;
         let identities: Vec<x25519::Identity> =
             text.lines().filter_map(|line| line.trim().parse().ok()).collect();
@@ -65,16 +68,17 @@ impl IdentityFlag {
             .iter()
             .find_map(|identity| EventKey::of(&event.payload, identity))
         else {
-            let message = match identities.is_empty() {
-                true => format!(
+            let message = if identities.is_empty() {
+                format!(
                     "{} contains no age identity; expected a line that starts with AGE-SECRET-KEY-1, as written \
                      by `age-keygen`",
                     path.display()
-                ),
-                false => format!(
+                )
+            } else {
+                format!(
                     "the event was not encrypted for any identity in {}",
                     path.display()
-                ),
+                )
             };
             return Err(CliError::new(format!("decrypt event {}", event.event), message));
         };
@@ -87,14 +91,19 @@ impl EventDecryptor {
     pub(crate) fn decrypt_attempts(&self, attempts: &mut [Attempt]) {
         // A transform's result is stored only with the first attempt that sent it, but it also applies to the attempts
         // that follow.
-        let (mut by, mut changes) = (String::new(), serde_json::Value::Null);
+        let mut by = String::new();
+        let mut changes = serde_json::Value::Null;
         for attempt in attempts {
             self.decrypt_attempt(attempt);
-            if let Some(json) = attempt.sent_request.as_ref().filter(|_| !attempt.sent_sealed) {
+            if let Some(json) = attempt.sent_request.as_ref()
+                && !attempt.sent_sealed
+            {
                 by.clone_from(&attempt.transformed_by);
                 changes = pushrail_model::json::parse(json).unwrap_or_default();
             }
-            if let Some(request) = attempt.request.as_mut().filter(|_| by == attempt.transformed_by) {
+            if let Some(request) = attempt.request.as_mut()
+                && by == attempt.transformed_by
+            {
                 for (name, value) in [("url", &mut request.url), ("method", &mut request.method)] {
                     if value.is_empty() {
                         changes[name].as_str().unwrap_or_default().clone_into(value);

@@ -164,7 +164,9 @@ fn key_line(key: &IssuerKey, times: &TimeFormatter) -> (&'static str, String) {
         IssuerKeyState::Retired => ("retired key", "published until", key.published_until),
         IssuerKeyState::Active | IssuerKeyState::Unspecified => ("active key", "signs since", key.signs_from),
     };
-    let (id, time, ring) = (&key.key_id, times.format_time(time), &key.encrypted_with);
+    let id = &key.key_id;
+    let time = times.format_time(time);
+    let ring = &key.encrypted_with;
     (
         name,
         format!("{id}, {relation} {time}, encrypted with key `{ring}`"),

@@ -174,9 +174,10 @@ pub(crate) fn format_rules(rules: &[KindRule]) -> String {
 
 fn describe_batching(kind: &Kind) -> String {
     let events = usize::try_from(kind.batch_events_max).unwrap_or_default();
-    match kind.settings.iter().any(|field| field.name == "batch") {
-        true => format!("up to {events} events, unless `batch.events` sets another limit"),
-        false => format::pluralize(events, "event", "events at most"),
+    if kind.settings.iter().any(|field| field.name == "batch") {
+        format!("up to {events} events, unless `batch.events` sets another limit")
+    } else {
+        format::pluralize(events, "event", "events at most")
     }
 }
 

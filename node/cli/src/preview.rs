@@ -69,9 +69,10 @@ impl TransformFlags {
 fn read_script_file(path: &str) -> Result<String, String> {
     let source = fs::read(path).map_err(|error| error.to_string())?;
     let source = text::decode(source).map_err(|error| error.to_string())?;
-    match source.trim().is_empty() {
-        true => Err("the file is empty".to_owned()),
-        false => Ok(source.trim_end().replace("\r\n", "\n")),
+    if source.trim().is_empty() {
+        Err("the file is empty".to_owned())
+    } else {
+        Ok(source.trim_end().replace("\r\n", "\n"))
     }
 }
 
@@ -288,8 +289,9 @@ fn format_recent_events(recent: &RecentEvents, verb: &str) -> String {
 }
 
 fn fail_if_error(action: &str, error: String) -> Result<(), CliError> {
-    match error.is_empty() {
-        true => Ok(()),
-        false => Err(CliError::new(action, error)),
+    if error.is_empty() {
+        Ok(())
+    } else {
+        Err(CliError::new(action, error))
     }
 }

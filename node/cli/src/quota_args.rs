@@ -51,9 +51,10 @@ pub(crate) fn format_quota(quota: &Quota) -> String {
         (quota.deliveries_waiting > 0).then(|| format!("{} waiting deliveries", quota.deliveries_waiting)),
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();
-    match parts.is_empty() {
-        true => "none".to_owned(),
-        false => parts.join(", "),
+    if parts.is_empty() {
+        "none".to_owned()
+    } else {
+        parts.join(", ")
     }
 }
 

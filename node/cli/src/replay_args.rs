@@ -21,9 +21,10 @@ pub(crate) struct RerunFlags {
 impl RerunFlags {
     /// Fails if the node would ignore `--refilter`, and so send events that the filters exclude.
     pub(crate) async fn check_supported(self, session: &Session, tenant: &str) -> Result<(), CliError> {
-        match self.refilter {
-            true => require_format_v3(session, tenant, "--refilter").await,
-            false => Ok(()),
+        if self.refilter {
+            require_format_v3(session, tenant, "--refilter").await
+        } else {
+            Ok(())
         }
     }
 }

@@ -272,7 +272,8 @@ async fn update(
     version: &VersionFlag,
     request: &RequestIdFlag,
 ) -> Result<(), CliError> {
-    let (client, route) = (&session.client, changes.route.clone());
+    let client = &session.client;
+    let route = changes.route.clone();
     let action = || format!("update route {route}");
     let version = match version.version {
         Some(version) => version,
@@ -306,9 +307,10 @@ pub(crate) fn print_warnings<'a>(session: &Session, warnings: impl IntoIterator<
 
 /// Returns a route's patterns as one line. A node of an earlier release returns only `pattern`.
 pub(crate) fn format_patterns(route: &Route) -> String {
-    match route.patterns.is_empty() {
-        true => route.pattern.clone(),
-        false => route.patterns.join(", "),
+    if route.patterns.is_empty() {
+        route.pattern.clone()
+    } else {
+        route.patterns.join(", ")
     }
 }
 

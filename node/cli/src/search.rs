@@ -52,7 +52,9 @@ impl<'a> SearchProgress<'a> {
     }
 
     fn print(&mut self) {
-        if let Some(position) = self.position_text().filter(|_| self.prints) {
+        if let Some(position) = self.position_text()
+            && self.prints
+        {
             self.has_printed = true;
             // Ignore write errors, because a closed stderr must not fail the command.
             drop(write!(io::stderr().lock(), "\r\x1b[K{position} …"));

@@ -19,9 +19,10 @@ pub(crate) enum PipeState {
 /// Writes bytes to stdout and flushes it. Returns `PipeState::Closed` if the pipe has been closed.
 pub(crate) fn write(bytes: &[u8]) -> Result<PipeState, CliError> {
     let mut out = io::stdout().lock();
-    let written = match out.is_terminal() {
-        true => out.write_all(escape_controls(bytes).as_bytes()),
-        false => out.write_all(bytes),
+    let written = if out.is_terminal() {
+        out.write_all(escape_controls(bytes).as_bytes())
+    } else {
+        out.write_all(bytes)
     };
     match written.and_then(|()| out.flush()) {
         Ok(()) => Ok(PipeState::Open),
@@ -37,9 +38,10 @@ pub(crate) fn is_terminal() -> bool {
 
 /// On a terminal, prefixes each line of a payload with `| `, so that a payload cannot imitate the command's own output.
 pub(crate) fn quote_on_terminal(payload: &str) -> String {
-    match is_terminal() {
-        true => format!("| {}", payload.replace('\n', "\n| ")),
-        false => payload.to_owned(),
+    if is_terminal() {
+        format!("| {}", payload.replace('\n', "\n| "))
+    } else {
+        payload.to_owned()
     }
 }
 

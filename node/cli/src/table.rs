@@ -15,7 +15,8 @@ pub(crate) fn format_to_fit(
     optional: &[&str],
     rows: impl IntoIterator<Item = Vec<String>>,
 ) -> String {
-    let (mut headers, mut rows) = (headers.to_vec(), Vec::from_iter(rows));
+    let mut headers = headers.to_vec();
+    let mut rows = Vec::from_iter(rows);
     if let Some(width) = Table::new().width() {
         drop_optional_columns(&mut headers, &mut rows, optional, width.into());
     }

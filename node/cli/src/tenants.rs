@@ -307,9 +307,10 @@ impl Resource for Tenant {
             self.destinations.to_string(),
             self.routes.to_string(),
             times.format_time(self.created),
-            match self.deleting {
-                true => format!("(being deleted) {}", self.display_name),
-                false => self.display_name.clone(),
+            if self.deleting {
+                format!("(being deleted) {}", self.display_name)
+            } else {
+                self.display_name.clone()
             },
             self.description.clone(),
         ]

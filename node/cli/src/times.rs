@@ -128,9 +128,10 @@ impl TimeFormatter {
         };
         // If only a time of day was given, use today's date in the given time zone, which may differ from the local
         // date.
-        let date = match only_time {
-            true => self.now.to_zoned_datetime(zone.clone()).date(),
-            false => pieces.date(),
+        let date = if only_time {
+            self.now.to_zoned_datetime(zone.clone()).date()
+        } else {
+            pieces.date()
         };
         let time = pieces.time().unwrap_or(Time::midnight());
         let timestamp = date.to_datetime(time).to_zoned_datetime(zone).ok()?;

@@ -42,8 +42,9 @@ pub(super) async fn serve_file(Path(name): Path<String>, request: HeaderMap) -> 
         (CACHE_CONTROL, cache),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
-    match request.get(IF_NONE_MATCH).is_some_and(|known| known == &tag) {
-        true => (StatusCode::NOT_MODIFIED, headers).into_response(),
-        false => (headers, bytes).into_response(),
+    if request.get(IF_NONE_MATCH).is_some_and(|known| known == &tag) {
+        (StatusCode::NOT_MODIFIED, headers).into_response()
+    } else {
+        (headers, bytes).into_response()
     }
 }

@@ -28,9 +28,10 @@ pub(super) fn check_csrf(request: &Parts, is_local: bool) -> Result<(), &'static
         && headers
             .get("sec-fetch-site")
             .is_none_or(|site| site == "same-origin");
-    match request.method != Method::POST || is_own {
-        true => Ok(()),
-        false => Err("This form was rejected because it was not submitted from a console page."),
+    if request.method != Method::POST || is_own {
+        Ok(())
+    } else {
+        Err("This form was rejected because it was not submitted from a console page.")
     }
 }
 

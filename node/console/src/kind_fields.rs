@@ -162,7 +162,8 @@ pub(super) fn read_form(prefix: &str, fields: &[KindField], form: &Params) -> Re
             (FieldType::Map, entered) => {
                 // Report only the position of a syntax error, because the JSON parser's message may quote a secret.
                 let map = pushrail_model::json::parse_object(entered).map_err(|error| {
-                    let (line, column) = (error.line(), error.column());
+                    let line = error.line();
+                    let column = error.column();
                     invalid_field_error(
                         &path,
                         &format!("must be a JSON object (error at line {line}, column {column})"),
@@ -201,10 +202,8 @@ pub(super) fn changed_settings(
 ) -> Result<JsonObject, Status> {
     let mut untouched = Params::default();
     fill_form("settings", fields, stored, &mut untouched);
-    let (before, after) = (
-        read_form("settings", fields, &untouched)?,
-        read_form("settings", fields, form)?,
-    );
+    let before = read_form("settings", fields, &untouched)?;
+    let after = read_form("settings", fields, form)?;
     let changed = fields
         .iter()
         .map(|field| &field.name)

@@ -72,9 +72,10 @@ async fn handle_request(State(console): State<Console>, request: Request) -> Res
     if let Err(reason) = browser_security::check_csrf(&parts, console.is_local) {
         return (StatusCode::FORBIDDEN, reason).into_response();
     }
-    let params = match parts.method == Method::POST {
-        true => Params::default(),
-        false => Params::parse(parts.uri.query().unwrap_or_default().as_bytes()),
+    let params = if parts.method == Method::POST {
+        Params::default()
+    } else {
+        Params::parse(parts.uri.query().unwrap_or_default().as_bytes())
     };
     let mut request = ConsoleRequest::new(console, parts, params);
     let outcome = dispatch(&mut request, body).await;
@@ -98,14 +99,14 @@ async fn dispatch(request: &mut ConsoleRequest, body: Body) -> PageResult {
     }
     // Order: the form's body is read only after the visitor's session and role have been checked.
     if request.is_post() {
-        let visitor = match is_open {
-            true => FormSubmitter::Anonymous,
-            false if request.can_write() => FormSubmitter::Authorized(request.session.as_ref()),
-            false => {
-                return Err(Status::permission_denied(
-                    "this session is read-only, so you cannot make changes",
-                ));
-            }
+        let visitor = if is_open {
+            FormSubmitter::Anonymous
+        } else if request.can_write() {
+            FormSubmitter::Authorized(request.session.as_ref())
+        } else {
+            return Err(Status::permission_denied(
+                "this session is read-only, so you cannot make changes",
+            ));
         };
         match request
             .console

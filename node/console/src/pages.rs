@@ -44,12 +44,13 @@ pub(super) fn find_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) ->
         ["portal"] => Some(portal_settings::edit(request).boxed()),
         ["t", _, "catalogue", kind, ..] if !request.is_post() && !request.offers_kind(kind) => None,
         ["cluster"] => Some(cluster::show(request).boxed()),
-        ["t", _, rest @ ..] if !request.tenant.is_empty() => {
-            form_handler(request, rest).or_else(|| match request.is_post() {
-                true => action_handler(request, rest),
-                false => view_handler(request, rest),
-            })
-        }
+        ["t", _, rest @ ..] if !request.tenant.is_empty() => form_handler(request, rest).or_else(|| {
+            if request.is_post() {
+                action_handler(request, rest)
+            } else {
+                view_handler(request, rest)
+            }
+        }),
         _ => None,
     }
 }

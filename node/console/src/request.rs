@@ -105,7 +105,8 @@ impl ConsoleRequest {
             level: Some(consistency::Level::AtLeast(self.params.get_trimmed("applied"))),
         });
         request.set_scope(tenant, at_least);
-        let (backend, request) = (&self.console.backend, Bytes::from(request.encode_to_vec()));
+        let backend = &self.console.backend;
+        let request = Bytes::from(request.encode_to_vec());
         let session = self.session.as_ref();
         let response = match backend
             .call(C::path(), request.clone(), credential, session, &self.parts)

@@ -48,7 +48,8 @@ pub(super) fn authenticate(request: &mut ConsoleRequest) -> Result<bool, Status>
         .insert(ACTOR, HeaderValue::from_static("console"));
     // On a node that requires no keys, a visitor with an expired portal session must be told that the session has
     // ended, instead of being admitted to the console.
-    let (backend, tokens) = (&request.console.backend, portal_tokens(request));
+    let backend = &request.console.backend;
+    let tokens = portal_tokens(request);
     request.is_authorized = !backend.requires_key()
         && tokens
             .iter()
@@ -68,9 +69,10 @@ pub(super) fn handle_unauthenticated(request: &mut ConsoleRequest) -> PageResult
         "/console/sign-in",
         &[("next", target.map_or("", |target| target.as_str()))],
     );
-    match !tokens.is_empty() || may_be_customer(request) {
-        true => entry::show_ended_with_sign_in(request, &tokens, &sign_in),
-        false => page_layout::redirect(&sign_in),
+    if !tokens.is_empty() || may_be_customer(request) {
+        entry::show_ended_with_sign_in(request, &tokens, &sign_in)
+    } else {
+        page_layout::redirect(&sign_in)
     }
 }
 

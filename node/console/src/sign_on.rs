@@ -96,9 +96,10 @@ fn cookie_attributes(request: &ConsoleRequest) -> &'static str {
 }
 
 fn render_failure(status: &Status) -> PageResult {
-    let title = match status.code() == Code::PermissionDenied {
-        true => "You do not have access",
-        false => "Single sign-on failed",
+    let title = if status.code() == Code::PermissionDenied {
+        "You do not have access"
+    } else {
+        "Single sign-on failed"
     };
     let reason = display::to_sentence(status.message());
     Ok(PageReply::Page {

@@ -110,9 +110,10 @@ impl AdmissionControl {
         path: &str,
         request: &Parts,
     ) -> Result<AdmittedCaller, Status> {
-        match admitted.checked.elapsed() < KEY_RECHECK_INTERVAL {
-            true => Ok(admitted),
-            false => self.authorize(path, request),
+        if admitted.checked.elapsed() < KEY_RECHECK_INTERVAL {
+            Ok(admitted)
+        } else {
+            self.authorize(path, request)
         }
     }
 
@@ -146,7 +147,9 @@ impl AdmissionControl {
         let response = next.run(Request::from_parts(head, Body::from(body))).await;
         // A read call can wait for new events, so check the API key again. The caller must not see events that arrived
         // after its key was revoked.
-        if let Some(head) = recheck.filter(|_| checked.elapsed() >= KEY_RECHECK_INTERVAL) {
+        if let Some(head) = recheck
+            && checked.elapsed() >= KEY_RECHECK_INTERVAL
+        {
             self.guard
                 .authenticate_request(&head)
                 .map_err(status::from_read_error)?;

@@ -126,9 +126,10 @@ impl AuthGuard {
         }
         let now = self.0.replica.lease().state_now();
         let caller = self.authenticate_key_with(bearer_token(headers)?, |id| self.load_caller_at(id, now))?;
-        match caller.role == Role::Metrics {
-            true => Ok(()),
-            false => caller.check_access(Access::Operate),
+        if caller.role == Role::Metrics {
+            Ok(())
+        } else {
+            caller.check_access(Access::Operate)
         }
     }
 
@@ -285,20 +286,24 @@ impl Caller {
 
     /// Checks that an encoded request refers only to the caller's own tenant.
     pub(crate) fn check_request_tenant(&self, method: &Method, request: &[u8]) -> Result<(), ApiError> {
-        let Some(own_tenant) = self.tenant.as_ref().filter(|_| method.access != Access::Anybody) else {
+        let Some(own_tenant) = self.tenant.as_ref() else {
             return Ok(());
         };
+        if method.access == Access::Anybody {
+            return Ok(());
+        }
         let tenants = method.tenants(request);
         let tenants = tenants
             .ok_or_else(|| ApiError::invalid("request", "is not a valid request message for this method"))?;
         let is_own =
             |named: &String| named == own_tenant.as_str() || (named.is_empty() && method.is_tenant_optional);
-        match tenants.iter().all(is_own) {
-            true => Ok(()),
+        if tenants.iter().all(is_own) {
+            Ok(())
+        } else {
             // The error is the same whether the other tenant exists or not.
-            false => Err(ApiError::ForeignTenant {
+            Err(ApiError::ForeignTenant {
                 own_tenant: own_tenant.to_string(),
-            }),
+            })
         }
     }
 
@@ -330,9 +335,10 @@ impl Caller {
             Access::Operate => is_operator,
             Access::Backup => matches!(role, Role::Admin | Role::Backup),
         };
-        match allowed {
-            true => Ok(()),
-            false => Err(ApiError::NotAllowed {
+        if allowed {
+            Ok(())
+        } else {
+            Err(ApiError::NotAllowed {
                 key: self.name.clone(),
                 reason: match role {
                     Role::Admin | Role::Operator => {
@@ -348,7 +354,7 @@ impl Caller {
                     Role::Metrics => "can only read metrics",
                     Role::Backup => "can only take backups",
                 },
-            }),
+            })
         }
     }
 }

@@ -147,7 +147,9 @@ impl NodeCertificates {
     /// Returns the certificates that have expired at `now`, or are about to.
     pub fn expiry_warnings(&self, now: Timestamp) -> Vec<ExpiryWarning> {
         let describe = |expiration: &CertificateExpiration| {
-            let (key, path, at) = (expiration.key, expiration.path.display(), rfc3339(expiration.at));
+            let key = expiration.key;
+            let path = expiration.path.display();
+            let at = rfc3339(expiration.at);
             Some(match reminder::notice_for_expiry(expiration.at, now)? {
                 ExpiryNotice::Soon(_) => {
                     ExpiryWarning::Soon(format!("a certificate in {key} {path} expires at {at}"))
@@ -175,11 +177,12 @@ impl NodeCertificates {
     fn port_tls(&self, config: &Arc<ArcSwap<ServerConfig>>, node: NodeId, port: ClientPort) -> PortTls {
         PortTls {
             config: Arc::clone(config),
-            plain: match self.accept_plain {
-                true => PlaintextClientPolicy::Served(port.metric_label()),
-                false => PlaintextClientPolicy::Rejected(Arc::new(move |request| {
+            plain: if self.accept_plain {
+                PlaintextClientPolicy::Served(port.metric_label())
+            } else {
+                PlaintextClientPolicy::Rejected(Arc::new(move |request| {
                     reject_plaintext(request, node, port)
-                })),
+                }))
             },
             failed: Arc::new(|caller, error| debug!(%caller, %error, "TLS connection failed")),
         }
@@ -191,9 +194,10 @@ impl NodeCertificates {
         Some(PeerTls {
             server: Arc::clone(&peer.server),
             client: Arc::clone(&peer.client),
-            plain: match self.accept_plain {
-                true => PlaintextPeerPolicy::Accepted,
-                false => PlaintextPeerPolicy::Rejected,
+            plain: if self.accept_plain {
+                PlaintextPeerPolicy::Accepted
+            } else {
+                PlaintextPeerPolicy::Rejected
             },
         })
     }
@@ -203,7 +207,8 @@ impl NodeCertificates {
         while self.client.is_some() || self.peer.is_some() {
             replica.report_certificates(self.expiry());
             sleep(RELOAD_INTERVAL).await;
-            let (now, host) = (clock.wall(), peer_host(&replica));
+            let now = clock.wall();
+            let host = peer_host(&replica);
             // Read the files on a blocking thread, because they may be on a slow disk.
             let reload_task = spawn_blocking(move || {
                 self.reload_changed(host.as_deref());
@@ -226,12 +231,15 @@ impl NodeCertificates {
         // If the new peer certificate was rejected, do not serve that certificate to clients either. Clients most
         // likely trust the same certificate authority as the peers do, so they would reject it too.
         let rejected = self.peer.as_ref().and_then(WatchedFiles::pending_certificate);
-        let not_rejected = |_: &ClientPortTls, contents: &[Vec<u8>]| match contents.first() == rejected {
-            true => Err(
-                "it is the same as the new peer certificate, which is not in use because it was rejected"
-                    .to_owned(),
-            ),
-            false => Ok(()),
+        let not_rejected = |_: &ClientPortTls, contents: &[Vec<u8>]| {
+            if contents.first() == rejected {
+                Err(
+                    "it is the same as the new peer certificate, which is not in use because it was rejected"
+                        .to_owned(),
+                )
+            } else {
+                Ok(())
+            }
         };
         let client = self
             .client
@@ -278,7 +286,8 @@ impl NodeCertificates {
         let client = self.client.iter().flat_map(|files| files.current().expirations());
         let peer = self.peer.iter().flat_map(|files| files.current().expirations());
         for expiration in client.chain(peer) {
-            let (setting, file) = (expiration.key, expiration.path.display());
+            let setting = expiration.key;
+            let file = expiration.path.display();
             match self.reminder.next_notice(expiration, now) {
                 None => {}
                 Some(ExpiryNotice::Soon(days)) => {

@@ -460,7 +460,9 @@ impl Config {
                 .iter()
                 .take(at)
                 .find(|(_, other)| other == address);
-            if let Some((other, _)) = duplicate.filter(|_| address.port() != 0) {
+            if let Some((other, _)) = duplicate
+                && address.port() != 0
+            {
                 keys.reject(key, &format!("a different address from {other}"));
             }
         }

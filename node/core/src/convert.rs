@@ -66,9 +66,10 @@ pub(crate) fn retention_from_proto(retention: Option<&v1::Retention>) -> Retenti
 /// Returns a payload for a response. An encrypted payload stays encrypted. Returns `None` if it cannot be decompressed.
 pub(crate) fn payload_bytes(stored: &Payload) -> Option<bytes::Bytes> {
     // A deleted payload has no bytes but keeps its recorded length, so it is returned without being decompressed.
-    match stored.is_sealed() || stored.bytes.is_empty() {
-        true => Some(stored.bytes.clone()),
-        false => payload::decompress(stored).ok(),
+    if stored.is_sealed() || stored.bytes.is_empty() {
+        Some(stored.bytes.clone())
+    } else {
+        payload::decompress(stored).ok()
     }
 }
 

@@ -197,15 +197,14 @@ impl DeliveryHandle {
             outcome = timeout(remaining, &mut self.recorder) => outcome.is_ok(),
             () = cut_off => false,
         };
-        match recorded {
-            true => info!("all completed attempts are recorded"),
-            false => {
-                warn!(
-                    "failed to record completed attempts before shutting down; their deliveries will be \
+        if recorded {
+            info!("all completed attempts are recorded")
+        } else {
+            warn!(
+                "failed to record completed attempts before shutting down; their deliveries will be \
                      retried, so receivers may get duplicates"
-                );
-                self.recorder.abort();
-            }
+            );
+            self.recorder.abort();
         }
         self.attempts
     }

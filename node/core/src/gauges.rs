@@ -49,7 +49,8 @@ pub(crate) async fn run(
     loop {
         // Moves collected samples into the histograms' buckets.
         handle.run_upkeep();
-        let (task_replica, keyring) = (replica.clone(), Arc::clone(&keyring));
+        let task_replica = replica.clone();
+        let keyring = Arc::clone(&keyring);
         // Use a blocking thread, because reading the store may block.
         let updated = tokio::task::spawn_blocking(move || {
             update_store_metrics(&task_replica)?;

@@ -198,7 +198,8 @@ fn decompress_body(
             )));
         }
     }
-    let (mut decoder, mut plain) = (MultiGzDecoder::new(&body[..]), Vec::new());
+    let mut decoder = MultiGzDecoder::new(&body[..]);
+    let mut plain = Vec::new();
     loop {
         let read = decoder.by_ref().take(INFLATE_STEP_BYTES).read_to_end(&mut plain);
         match read.map_err(|error| {
@@ -206,7 +207,8 @@ fn decompress_body(
         })? {
             0 => return Ok(plain.into()),
             _ if plain.len() > bytes_max => {
-                let (bytes, limit) = (plain.len(), bytes_max);
+                let bytes = plain.len();
+                let limit = bytes_max;
                 return Err(HttpProblem::from_body_error(ApiError::RequestTooLarge {
                     bytes,
                     limit,
@@ -258,10 +260,12 @@ fn fields_from_headers(
     let mut fields = Vec::new();
     if let Some(key) = optional_header(headers, &IDEMPOTENCY_KEY)? {
         let has_field = |name| input.get_field_by_name(name).is_some();
-        match has_field("request_id") {
-            true if !body.contains_key("request_id") => fields.push(("request_id", key)),
-            false if has_field("event") => fields.push(("event.idempotency_key", key)),
-            true | false => {}
+        if has_field("request_id") {
+            if !body.contains_key("request_id") {
+                fields.push(("request_id", key));
+            }
+        } else if has_field("event") {
+            fields.push(("event.idempotency_key", key));
         }
     }
     if let Some(tag) = optional_header(headers, &IF_MATCH)?

@@ -242,9 +242,10 @@ impl Keyring {
     fn seal_with_context(&self, owner: &[u8], plain: &[u8]) -> Result<Bytes, SealError> {
         let conflict = self.conflict.load(Ordering::Acquire);
         let Some(key) = self.keys.first() else {
-            return match conflict {
-                true => Err(SealError::NoKey),
-                false => Ok(Bytes::copy_from_slice(plain)),
+            return if conflict {
+                Err(SealError::NoKey)
+            } else {
+                Ok(Bytes::copy_from_slice(plain))
             };
         };
         if conflict {
@@ -288,9 +289,10 @@ impl Keyring {
         };
         let id = id_from_name(name).to_owned();
         let Some(key) = self.keys.iter().find(|key| key.name == name) else {
-            return Err(match self.keys.iter().any(|key| key.id == id) {
-                true => SealError::KeyMismatch { key: id },
-                false => SealError::KeyMissing { key: id },
+            return Err(if self.keys.iter().any(|key| key.id == id) {
+                SealError::KeyMismatch { key: id }
+            } else {
+                SealError::KeyMissing { key: id }
             });
         };
         let payload = Payload {

@@ -110,11 +110,9 @@ async fn publish_new_notices(
 ) -> Result<(), NoticeCheckError> {
     let minutes_until = now.minus(SETTLE_DELAY);
     let view = operations.replica().view();
-    let (mut candidates, has_all, since) = (
-        progress.candidates.clone(),
-        progress.has_all_candidates,
-        progress.since,
-    );
+    let mut candidates = progress.candidates.clone();
+    let has_all = progress.has_all_candidates;
+    let since = progress.since;
     let found = tokio::task::spawn_blocking(move || {
         if !has_all {
             // Hints may have been missed, so read the changed destinations from the state. Start slightly before
@@ -294,9 +292,10 @@ fn notice_to_event(tenant: &TenantId, key: &str, notice: &Notice) -> v1::NewEven
 
 /// Replaces a notice's idempotency key with its hash if the key exceeds the length limit, which long ids can cause.
 fn hash_if_too_long(key: &str) -> String {
-    match key.len() <= pushrail_model::limits::IDEMPOTENCY_KEY_BYTES_MAX {
-        true => key.to_owned(),
-        false => format!("pushrail/{:032x}", xxhash_rust::xxh3::xxh3_128(key.as_bytes())),
+    if key.len() <= pushrail_model::limits::IDEMPOTENCY_KEY_BYTES_MAX {
+        key.to_owned()
+    } else {
+        format!("pushrail/{:032x}", xxhash_rust::xxh3::xxh3_128(key.as_bytes()))
     }
 }
 

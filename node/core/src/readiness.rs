@@ -100,12 +100,13 @@ fn no_quorum_reason(stopping: bool, status: &ReplicaStatus, lease: &LeaseView) -
     }
     if !status.initialised {
         // Forming a new cluster would abandon the data of the cluster that has contacted this node.
-        return Some(match status.contacted {
-            true => format!(
+        return Some(if status.contacted {
+            format!(
                 "the node is not in a cluster yet, but an existing cluster lists it as a member, so it is \
                  waiting for that cluster's data; if no other node is ready, {NO_MAJORITY}"
-            ),
-            false => format!("the node is not in a cluster yet; {NO_CLUSTER}"),
+            )
+        } else {
+            format!("the node is not in a cluster yet; {NO_CLUSTER}")
         });
     }
     let lag = status.committed.0.saturating_sub(status.applied.0);

@@ -380,7 +380,8 @@ impl RunningNode {
     /// Resolves with the reason when the node has a fatal failure. The caller must then drop the node and exit with a
     /// non-zero code.
     pub fn wait_for_failure(&self) -> impl Future<Output = FatalError> + Send + 'static {
-        let (replica, delayed_failure) = (self.replica.wait_for_failure(), self.replica.wait_for_failure());
+        let replica = self.replica.wait_for_failure();
+        let delayed_failure = self.replica.wait_for_failure();
         let supervisor = self.supervisor.clone();
         async move {
             let failure = tokio::select! {

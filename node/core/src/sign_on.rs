@@ -114,10 +114,8 @@ impl SingleSignOn {
             .find(|pending| api_secret::secrets_match(&pending.state, callback.state))
             .ok_or(SignOnError::NotStarted)?;
         if !callback.error.is_empty() || callback.code.is_empty() {
-            let (error, description) = (
-                sanitize_message(callback.error),
-                sanitize_message(callback.error_description),
-            );
+            let error = sanitize_message(callback.error);
+            let description = sanitize_message(callback.error_description);
             info!(%error, %description, "the sign-on provider did not sign a person in");
             return Err(SignOnError::Declined { error });
         }
@@ -134,7 +132,8 @@ impl SingleSignOn {
         let person = self
             .roles
             .user_with_groups(&identity.subject, groups.unwrap_or_default());
-        let (subject, email) = (identity.subject, identity.email);
+        let subject = identity.subject;
+        let email = identity.email;
         let Some(role) = self.roles.highest_role(&person) else {
             let groups = groups.map(<[String]>::len);
             info!(%subject, %email, groups, "denied a sign-on because no group has a role");

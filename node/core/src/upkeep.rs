@@ -195,7 +195,9 @@ impl RetentionRun {
         + Send
         + 'static,
     ) -> Result<T, RetentionError> {
-        let (view, tenants, now) = (self.replica.view(), Arc::clone(&self.tenants), self.now);
+        let view = self.replica.view();
+        let tenants = Arc::clone(&self.tenants);
+        let now = self.now;
         let result = tokio::task::spawn_blocking(move || query(&tenants, &view, now)).await;
         propagate_panic(result)
             .ok_or(RetentionError::Rejected)?

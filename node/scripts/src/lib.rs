@@ -115,7 +115,8 @@ impl ScriptRunner {
         target: &TransformTarget,
         events: Vec<ScriptEvent>,
     ) -> Vec<Result<TransformOutput, ScriptError>> {
-        let (source, target) = (Arc::<str>::from(source), Arc::new(target.clone()));
+        let source = Arc::<str>::from(source);
+        let target = Arc::new(target.clone());
         let job = |event| ScriptJob {
             kind: ScriptKind::Transform,
             source: Arc::clone(&source),

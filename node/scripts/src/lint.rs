@@ -76,7 +76,8 @@ fn find_mistaken_assignment(ctx: &Ctx<'_>, text: &str) -> Option<String> {
     let is_code = |probe: &str| !is_expression_in(ctx, "function", probe);
     let is_outermost = |probe: &str| is_expression_in(ctx, "function*", probe);
     for (index, _) in text.match_indices('=').take_while(|_| !is_expired()) {
-        let (before, after) = (text.get(..index)?, text.get(index + 1..)?);
+        let before = text.get(..index)?;
+        let after = text.get(index + 1..)?;
         let is_shift = before.ends_with("<<") || before.ends_with(">>");
         if after.starts_with(['=', '>']) || (before.ends_with(['=', '!', '<', '>']) && !is_shift) {
             continue;
@@ -95,7 +96,8 @@ fn find_mistaken_assignment(ctx: &Ctx<'_>, text: &str) -> Option<String> {
     }
     let steps = text.match_indices("++").chain(text.match_indices("--"));
     for (index, step) in steps.take_while(|_| !is_expired()) {
-        let (before, after) = (text.get(..index)?, text.get(index + 2..)?);
+        let before = text.get(..index)?;
+        let after = text.get(index + 2..)?;
         let probes = ["[yield]", "[yield]+"].map(|probe| format!("{before}{probe}{after}"));
         if probes.iter().any(|probe| is_outermost(probe) && is_code(probe)) {
             return Some(format!(

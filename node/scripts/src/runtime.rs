@@ -167,7 +167,8 @@ pub(crate) fn parse_payload<'js>(
 /// Returns whether the JSON may contain an integer that a JavaScript number would round. It looks for 16 consecutive
 /// digits, because 2^53 has that many. It ignores digits that follow a quote or a decimal point.
 fn may_have_large_integer(json: &[u8]) -> bool {
-    let (mut digits, mut before) = (0, b' ');
+    let mut digits = 0;
+    let mut before = b' ';
     json.iter().any(|&byte| {
         (digits, before) = if byte.is_ascii_digit() {
             (digits + 1, before)

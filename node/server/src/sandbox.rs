@@ -135,7 +135,8 @@ fn run_blocking(flags: &SandboxFlags) -> Result<(), SandboxError> {
     let outcome = runtime.block_on(run(&directory, flags.output));
     // Order: the runtime is shut down first, so that no task still writes to the directory while it is deleted.
     runtime.shutdown_timeout(THREAD_SHUTDOWN_TIMEOUT);
-    let (path, kept) = (directory.path.clone(), directory.is_persistent());
+    let path = directory.path.clone();
+    let kept = directory.is_persistent();
     directory.remove_temporary()?;
     outcome?;
     print_plain(&messages::exit_message(&path, kept));

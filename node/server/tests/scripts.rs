@@ -109,7 +109,8 @@ async fn payload_data_appears_only_in_error_message() {
 #[tokio::test]
 async fn transform_output_preserves_large_integers() {
     let scripts = ScriptRunner::with_program(PROGRAM);
-    let (json, text) = ("application/json", "text/plain; charset=utf-8");
+    let json = "application/json";
+    let text = "text/plain; charset=utf-8";
     let large = r#"{"n":9007199254740993,"m":[-18446744073709551615,1.5]}"#;
 
     for (source, payload, body, content_type) in [

@@ -101,10 +101,8 @@ impl ClusterRestore {
     /// Loads only the state that a stopped node had flushed, and ignores its log. Use this if the log is corrupt.
     pub fn load_state_without_log(&self, root: &Path) -> Result<(), StartError> {
         let survivor = DataDir::open_stopped(root)?;
-        let (source, target) = (
-            state::current_database_dir(&survivor.state_path())?,
-            self.state_path(),
-        );
+        let source = state::current_database_dir(&survivor.state_path())?;
+        let target = self.state_path();
         let copy = || {
             fs::create_dir(&target)?;
             fs::read_dir(source)?.try_for_each(|entry| copy_into(&entry?.path(), &target))?;
@@ -119,7 +117,8 @@ impl ClusterRestore {
     /// Converts the state of the cluster `source` into the state of a new cluster with this node as its only member.
     /// Returns the new cluster's ID.
     pub async fn finish(mut self, source: ClusterRow, addresses: NodeAddresses) -> Result<u128, StartError> {
-        let (dir, cluster) = (&mut self.dir, rand::random());
+        let dir = &mut self.dir;
+        let cluster = rand::random();
         let node_id = dir.node().0;
         let state = StateHandle::open(
             &dir.state_path(),
@@ -129,7 +128,8 @@ impl ClusterRestore {
         )?;
         let before = state.view()?.token();
         // The new log continues after the old cluster's last index, because rows in the state refer to log indexes.
-        let (term, index) = (before.term + 1, before.index.0 + 1);
+        let term = before.term + 1;
+        let index = before.index.0 + 1;
         let first = LogId {
             leader_id: LeaderId { term, node_id },
             index,

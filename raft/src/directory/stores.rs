@@ -115,7 +115,8 @@ fn check_same_cluster(dir: &DataDir, state: &StateHandle) -> Result<(), StartErr
 /// log. Otherwise, the log restarts after the last entry that the state has applied.
 fn reconcile_log_and_state(root: &Path, log: &LogStore, state: &StateHandle) -> Result<(), StartError> {
     let applied = state.watch_progress().borrow().applied;
-    let (last, purged) = (log.last_log_id(), log.last_purged_id());
+    let last = log.last_log_id();
+    let purged = log.last_purged_id();
     if applied < purged {
         return Err(StartError::Damaged {
             path: root.to_path_buf(),
@@ -132,7 +133,8 @@ fn reconcile_log_and_state(root: &Path, log: &LogStore, state: &StateHandle) -> 
     // ends with uncommitted entries from an older term.
     let ahead = applied.filter(|_| applied > last);
     let Some(ahead) = ahead else { return Ok(()) };
-    let (applied, last) = (ahead.index, last.map(|id| id.index));
+    let applied = ahead.index;
+    let last = last.map(|id| id.index);
     if purged.is_none() {
         tracing::warn!(
             applied,

@@ -61,7 +61,8 @@ mod tests {
     /// Returns how many seconds a node needs to catch up. It starts `behind` entries behind and applies `applies`
     /// entries per second, while the cluster commits `committed` entries per second.
     fn seconds_to_catch_up(mut behind: u64, applies: u64, committed: u64) -> Option<u64> {
-        let (start, mut progress) = (Instant::now(), CatchUpProgress::default());
+        let start = Instant::now();
+        let mut progress = CatchUpProgress::default();
         let mut applied = 0;
         for second in 0..10_000 {
             let now = start + Duration::from_secs(second);

@@ -184,21 +184,24 @@ impl LeaderService {
 
     /// Returns the highest delivery lag that any live member reports.
     fn delivery_lag(&self) -> Duration {
-        let (known, now) = (self.lease_table.members(), self.clock.monotonic());
+        let known = self.lease_table.members();
+        let now = self.clock.monotonic();
         let live = known.values().filter(|known| age(now, known.at) < LEASE_DURATION);
         let lags = live.filter_map(|known| Some(known.report.work.load.as_ref()?.lag));
         lags.max().unwrap_or_default()
     }
 
     fn disk_reserve_reached(&self) -> Option<bool> {
-        let (known, now) = (self.lease_table.members(), self.clock.monotonic());
+        let known = self.lease_table.members();
+        let now = self.clock.monotonic();
         let leader_age = age(
             now,
             self.lease_table
                 .current_leadership()
                 .map_or(now, |(_, since)| since),
         );
-        let (mut reports, mut unreported) = (Vec::new(), 0);
+        let mut reports = Vec::new();
+        let mut unreported = 0;
         for voter in membership::effective_membership(self.state.raft()).voter_ids() {
             match known.get(&NodeId(voter)) {
                 Some(known) => reports.push((known.report.disk, age(now, known.at))),

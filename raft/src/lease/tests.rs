@@ -101,7 +101,8 @@ fn response_reveals_expiry_during_clock_freeze() {
 #[test]
 fn detects_expiry_despite_slowed_state_clock() {
     let expires_after = Span::from_duration(LEASE_DURATION + LEASE_MARGIN);
-    let (noon, year) = (Timestamp(Span::DAY.0 / 2), Span::from_secs(365 * 86_400));
+    let noon = Timestamp(Span::DAY.0 / 2);
+    let year = Span::from_secs(365 * 86_400);
     // The clocks of a majority are a year behind.
     let mut state_clock = StateClock::start_at(noon.plus(year), 0);
     let before = state_clock.time_at(0, Some(noon));
@@ -147,7 +148,8 @@ fn node_catches_up_before_requesting_lease() {
 #[test]
 fn wall_time_follows_leader_not_local_clock() {
     let (clock, tracker) = new_tracker();
-    let (hour, noon) = (Duration::from_secs(3600), Timestamp(Span::DAY.0 * 20_000));
+    let hour = Duration::from_secs(3600);
+    let noon = Timestamp(Span::DAY.0 * 20_000);
     let now = || tracker.view(LogIndex(0), 0).wall_now();
     assert!(
         now().0.abs_diff(clock.wall().0) < Span::from_secs(1).0,

@@ -70,7 +70,8 @@ fn rejects_partly_created_directory() {
 #[test]
 fn rejects_directory_with_missing_files() {
     for part in [IDENTITY_FILE, "log", "watermark", "seals", "state", "snapshots"] {
-        let (root, aside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let root = tempfile::tempdir().unwrap();
+        let aside = tempfile::tempdir().unwrap();
         drop(create_data_dir(root.path()));
         fs::rename(root.path().join(part), aside.path().join(part)).unwrap();
 

@@ -177,7 +177,8 @@ pub(crate) fn describe_lost_data(
     let state = log.log_state();
     let vote = state.vote().map(|vote| vote.0);
     if vote < mark.vote {
-        let (current, expected) = (format_optional(vote), format_optional(mark.vote));
+        let current = format_optional(vote);
+        let expected = format_optional(mark.vote);
         return Ok(Some(format!(
             "records the election vote {current}, but the later vote {expected} had been written to disk"
         )));

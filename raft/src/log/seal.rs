@@ -241,7 +241,8 @@ impl LogChecksummer {
 /// Returns the checksum of the first `length` bytes of a file, or `Err` with its size if it is shorter.
 pub(crate) fn checksum_prefix(file: &File, length: u64) -> io::Result<Result<u32, u64>> {
     let mut buffer = vec![0; BUFFER_BYTES];
-    let (mut sum, mut at) = (0, 0);
+    let mut sum = 0;
+    let mut at = 0;
     while at < length {
         let to_read = usize::try_from(length - at)
             .unwrap_or(usize::MAX)
@@ -326,7 +327,8 @@ fn decode_checksum(bytes: &[u8]) -> Option<ChunkChecksum> {
     }
     let (chunk, rest) = checked.split_first_chunk::<8>()?;
     let (up_to, rest) = rest.split_first_chunk::<8>()?;
-    let (chunk, up_to) = (u64::from_le_bytes(*chunk), u64::from_le_bytes(*up_to));
+    let chunk = u64::from_le_bytes(*chunk);
+    let up_to = u64::from_le_bytes(*up_to);
     let sum = u32::from_le_bytes(*rest.first_chunk::<4>()?);
     (up_to > chunk).then_some(ChunkChecksum {
         chunk,

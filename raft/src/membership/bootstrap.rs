@@ -278,7 +278,8 @@ impl Bootstrapper {
                 })
             }
         });
-        let (mut responses, mut ineligible) = (Vec::new(), Vec::new());
+        let mut responses = Vec::new();
+        let mut ineligible = Vec::new();
         for response in join_all(requests).await {
             match response {
                 Ok(response) => responses.push(response),

@@ -90,7 +90,8 @@ impl Service<Request<Body>> for PeerChannel {
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let (response, this) = (self.channel.call(request), self.clone());
+        let response = self.channel.call(request);
+        let this = self.clone();
         Box::pin(async move { response.await.inspect(|response| this.inspect_response(response)) })
     }
 }

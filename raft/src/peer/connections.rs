@@ -315,7 +315,8 @@ impl PeerRegistry {
     /// another cluster, or comes from a duplicate process of the sender.
     pub(crate) fn validate_request(&self, metadata: &MetadataMap) -> Result<MessageHeaders, Status> {
         let headers = MessageHeaders::read(metadata)?;
-        let (source, target) = (headers.source, headers.target);
+        let source = headers.source;
+        let target = headers.target;
         if target != self.local_id {
             return Err(reachability::wrong_node_status(self.local_id, target));
         }

@@ -76,7 +76,8 @@ async fn handshake_and_serve(server: &Arc<PortServer>, stream: TcpStream, client
         () = closing => None,
     };
     let Some(socket) = socket else { return };
-    let (shared, caller) = (Arc::clone(server), client.clone());
+    let shared = Arc::clone(server);
+    let caller = client.clone();
     let service = service_fn(move |request| handle_request(Arc::clone(&shared), caller.clone(), request));
     if server.port == PortKind::Http && !socket.is_http2() {
         let connection = http1::Builder::new()
@@ -139,9 +140,10 @@ async fn handle_request(
     request.extensions_mut().insert(client.clone());
     // Only HTTP/2 requests on the HTTP port need their unread body drained. gRPC clients tolerate a stream reset after
     // the response, and an HTTP/1.1 connection is drained when it closes.
-    let response = match server.port == PortKind::Http && request.version() == Version::HTTP_2 {
-        true => routes.call(request.map(|body| DrainOnDropBody::new(body, client))),
-        false => routes.call(request),
+    let response = if server.port == PortKind::Http && request.version() == Version::HTTP_2 {
+        routes.call(request.map(|body| DrainOnDropBody::new(body, client)))
+    } else {
+        routes.call(request)
     };
     let (head, body) = response.await?.into_parts();
     Ok(Response::from_parts(

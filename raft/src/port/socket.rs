@@ -38,7 +38,8 @@ impl ClientSocket {
         client: ClientConnection,
         stop: CancellationToken,
     ) -> io::Result<Self> {
-        let (mut start, mut chunk) = (Vec::new(), [0; HTTP2_PREFACE.len()]);
+        let mut start = Vec::new();
+        let mut chunk = [0; HTTP2_PREFACE.len()];
         while start.len() < HTTP2_PREFACE.len() && HTTP2_PREFACE.starts_with(&start) {
             match connection.read(&mut chunk).await? {
                 0 => return Err(io::ErrorKind::UnexpectedEof.into()),

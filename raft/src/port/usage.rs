@@ -234,7 +234,8 @@ impl ClientConnection {
     }
 
     pub(super) fn is_overdue(&self) -> bool {
-        let (state, now) = (self.state(), Instant::now());
+        let state = self.state();
+        let now = Instant::now();
         let idle = (state.is_idle() && !state.uses_pings).then(|| state.last_active + IDLE_TIMEOUT);
         let mut deadlines = state.unsent.values().copied().chain(state.head_deadline.or(idle));
         deadlines.any(|deadline| deadline <= now)

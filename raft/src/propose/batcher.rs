@@ -422,7 +422,8 @@ impl CommandBatcher {
 
     /// Closes each session with a previous leader once no batch is in flight on it.
     fn close_old_sessions(&mut self) {
-        let (open, current) = (&self.open, self.current);
+        let open = &self.open;
+        let current = self.current;
         self.sessions.retain(|number, _| {
             Some(*number) == current || open.values().any(|batch| batch.copies.contains(number))
         });

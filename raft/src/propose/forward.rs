@@ -40,7 +40,8 @@ impl LeaderTransport {
 
 impl BatchTransport for LeaderTransport {
     fn mark_superseded(&self) {
-        let (node, boot) = (self.peers.local_id(), self.peers.incarnation().boot);
+        let node = self.peers.local_id();
+        let boot = self.peers.incarnation().boot;
         self.peers.mark_superseded(format!(
             "the cluster has seen a later start of node {node} than this one, which has start number {boot}; if \
              the data directory is new, the system clock was behind when it was created, so correct the clock \
@@ -165,7 +166,8 @@ impl ForwardStream {
             .peers
             .client(leader, &self.leader.peer, ConnectionPurpose::Batcher)?;
         let outbound = {
-            let (in_flight, peers) = (Arc::clone(&self.in_flight), Arc::clone(&self.peers));
+            let in_flight = Arc::clone(&self.in_flight);
+            let peers = Arc::clone(&self.peers);
             ReceiverStream::new(batches).take_while(move |batch| {
                 let may_send =
                     peers.filter_allows(leader) && in_flight.record_sent(BatchNumber(batch.number));

@@ -118,9 +118,11 @@ fn command() -> Command {
 async fn non_urgent_batches_use_separate_slots() {
     let mut fixture = TestBatcher::new();
     let mut leader = fixture.elect_leader(2, 1).await;
-    let (mut waiting, mut copies) = (Vec::new(), Vec::new());
+    let mut waiting = Vec::new();
+    let mut copies = Vec::new();
     for count in 0..BATCHES_IN_FLIGHT {
-        let (batcher, commands) = (fixture.batcher.clone(), vec![command(); count * 3]);
+        let batcher = fixture.batcher.clone();
+        let commands = vec![command(); count * 3];
         let deadline = Instant::now() + LONG;
         waiting.push(tokio::spawn(async move {
             batcher

@@ -195,7 +195,8 @@ fn apply_entry(
     match entry.payload {
         EntryPayload::Blank => Ok(EntryResponses::default()),
         EntryPayload::Normal(EntryBytes(bytes)) => {
-            let (term, index) = (entry.log_id.leader_id.term, LogIndex(entry.log_id.index));
+            let term = entry.log_id.leader_id.term;
+            let index = LogIndex(entry.log_id.index);
             let entry = decode_entry(term, index, &bytes)?;
             let applied = apply(txn, &entry)?;
             let mut commands = entry.batches.iter().flat_map(|batch| &batch.commands);

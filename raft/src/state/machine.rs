@@ -122,7 +122,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotFiles) -> io::Result<()> {
-        let (snapshots, meta) = (self.snapshots.clone(), meta.clone());
+        let snapshots = self.snapshots.clone();
+        let meta = meta.clone();
         run_blocking_io(move || snapshots.install(&meta, &snapshot)).await
     }
 

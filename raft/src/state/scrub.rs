@@ -86,15 +86,14 @@ fn run_scrub_loop(state: &StateHandle, bytes_per_second: u64, stopped: &Receiver
             Err(error) => return drop(state.fail_on_error::<()>(Err(error))),
         };
         ::metrics::counter!(metrics::SCRUB_BYTES_TOTAL).increment(step.bytes);
-        let wait = match step.has_more {
-            true => Duration::from_secs_f64(step.bytes as f64 / bytes_per_second as f64),
-            false => {
-                ::metrics::counter!(metrics::SCRUB_ROUNDS_TOTAL).increment(1);
-                expected = Some(round.bytes);
-                let remaining = ROUND_INTERVAL_MIN.saturating_sub(round.started_at.elapsed());
-                round = ScrubRound::begin(state);
-                remaining
-            }
+        let wait = if step.has_more {
+            Duration::from_secs_f64(step.bytes as f64 / bytes_per_second as f64)
+        } else {
+            ::metrics::counter!(metrics::SCRUB_ROUNDS_TOTAL).increment(1);
+            expected = Some(round.bytes);
+            let remaining = ROUND_INTERVAL_MIN.saturating_sub(round.started_at.elapsed());
+            round = ScrubRound::begin(state);
+            remaining
         };
         record_progress_metric(state, &round, expected);
         match stopped.recv_timeout(wait) {

@@ -41,7 +41,8 @@ pub(crate) async fn monitor_free_space(
         let disk = measure_free_space(dir.clone(), reserve_bytes, &lease).await;
         gauge!(DISK_RESERVE_REACHED).set(u8::from(lease.disk_reserve_reached()));
         if let Some(disk) = disk {
-            let (free_bytes, is_low) = (disk.free_bytes, disk.is_low());
+            let free_bytes = disk.free_bytes;
+            let is_low = disk.is_low();
             gauge!(DISK_FREE_BYTES).set(free_bytes as f64);
             if is_low && !was_low {
                 tracing::error!(free_bytes, reserve_bytes, "free disk space is below disk.reserve");

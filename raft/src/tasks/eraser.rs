@@ -107,7 +107,8 @@ impl DiskEraser {
     /// later one as the current time. The next erasure pass then starts too early rather than too late.
     fn last_erasure_position(&self) -> Result<(ErasurePosition, Timestamp), StoreError> {
         let view = self.state.view()?;
-        let (state_time, wall) = (query::clock(&view)?, self.clock.wall());
+        let state_time = query::clock(&view)?;
+        let wall = self.clock.wall();
         let position = ErasurePosition {
             index: erasure::last_erasure(&view, self.kind)?.map_or(0, |last| last.index.0),
             time_micros: state_time.min(wall).0,
@@ -119,7 +120,8 @@ impl DiskEraser {
     /// Order: flush the state and the log before the pass is recorded, because after a restart a recorded pass resumes
     /// without flushing again.
     async fn begin_pass(&self, up_to: ErasurePosition) -> Result<ErasurePass, StoreError> {
-        let (state, log) = (self.state.clone(), self.trimmer.log.clone());
+        let state = self.state.clone();
+        let log = self.trimmer.log.clone();
         run_blocking(move || state.flush()).await?;
         let log_offset = run_blocking(move || log.rotate())
             .await
@@ -167,7 +169,8 @@ impl DiskEraser {
 
     /// Rewrites the state's files. Returns whether the erased rows are gone from disk.
     async fn rewrite_state(&self) -> Result<bool, StoreError> {
-        let (store, tables) = (self.state.current_generation().store.clone(), self.kind.tables());
+        let store = self.state.current_generation().store.clone();
+        let tables = self.kind.tables();
         let retry = (self.within / 100).max(RETRY_MIN);
         let sequence = store.sequence();
         while store.has_view_before(sequence)? {
@@ -175,7 +178,8 @@ impl DiskEraser {
         }
         // Rewrite only if there is enough free space. All nodes rewrite at about the same time, so filling the disk
         // would stop them all.
-        let (needed_bytes, free_bytes) = (store.estimate_rewrite_bytes(tables)?, free_bytes(&store));
+        let needed_bytes = store.estimate_rewrite_bytes(tables)?;
+        let free_bytes = free_bytes(&store);
         if free_bytes < needed_bytes {
             tracing::error!(what = ?self.kind, needed_bytes, free_bytes, "erasure is waiting for free disk space, which it needs to rewrite the files that contain the \
                  erased data");
@@ -205,7 +209,8 @@ impl DiskEraser {
     async fn remove_stale_copies(&self) {
         let checkpoint_count = self.snapshots.checkpoint_count();
         loop {
-            let (state, snapshots) = (self.state.clone(), self.snapshots.clone());
+            let state = self.state.clone();
+            let snapshots = self.snapshots.clone();
             let sending = self.trimmer.peers.transfers().log_needed_after().is_some();
             let idle = self.receiver.try_lock_transfers();
             let remove = move || {

@@ -138,7 +138,8 @@ impl SpaceReclaimer {
     /// Returns `None` during a backup or a snapshot transfer. Those operations keep hard links to the current files, so
     /// a compaction would use more space and free none.
     async fn limits_and_free_bytes(&self, store: &RocksStore) -> Option<(CompactionLimits, u64)> {
-        let (snapshots, path) = (self.snapshots.clone(), store.path());
+        let snapshots = self.snapshots.clone();
+        let path = store.path();
         let free_bytes = run_blocking(move || {
             let checkpoints = snapshots.checkpoints_before(snapshots.checkpoint_count()).ok()?;
             checkpoints

@@ -1,5 +1,5 @@
 //! Provides a node's wall clock and monotonic clock. For how the members' clocks are combined into the time of the
-//! replicated state, see `agreement`, `state_clock` and `timekeeper`.
+//! replicated state, see `agreement`, `state_clock` and `leader_clock`.
 
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -132,7 +132,8 @@ mod tests {
     #[test]
     fn wall_clock_moves_alone_or_with_monotonic() {
         let clock = TestClock::new();
-        let (wall, monotonic) = (clock.wall(), clock.monotonic());
+        let wall = clock.wall();
+        let monotonic = clock.monotonic();
 
         clock.advance(Duration::from_secs(3600));
         clock.turn_wall_back(Duration::from_secs(7200));

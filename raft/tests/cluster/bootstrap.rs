@@ -117,7 +117,8 @@ async fn concurrent_inits_never_form_two_clusters() {
         members
     };
 
-    let (first, third) = (cluster.replica(1), cluster.replica(3));
+    let first = cluster.replica(1);
+    let third = cluster.replica(3);
     let (first_result, third_result) = tokio::join!(first.init(without(3)), third.init(without(1)));
 
     assert!(

@@ -78,7 +78,8 @@ async fn non_urgent_commands_piggyback_or_commit_alone() {
 
     for round in 0..30 {
         let node = round % 3 + 1;
-        let (riding, mut indexes) = (propose(node, format!("riding-{round}")), Vec::new());
+        let riding = propose(node, format!("riding-{round}"));
+        let mut indexes = Vec::new();
         while !riding.is_finished() {
             let name = format!("urgent-{round}-{}", indexes.len());
             indexes.push(create_tenant(&cluster.replica(node % 3 + 1), &name).await.index);

@@ -132,7 +132,8 @@ impl TimedMachine {
         let payload = encode_entry_payload(self.time, &[encode_batch(&batch)]);
 
         let read = bytes_read();
-        let (start, before) = (Instant::now(), thread_cpu_time());
+        let start = Instant::now();
+        let before = thread_cpu_time();
         let entry = decode_entry(1, LogIndex(self.index), &payload).unwrap();
         let view = self.store.view();
         let mut txn = Txn::new(&view);
@@ -175,7 +176,8 @@ fn time_scan<T>(spent: &mut Duration, scan: impl FnOnce() -> T) -> T {
 }
 
 fn bench_dead_letters(log: &mut TimedMachine) {
-    let (mut rows, mut spent) = (0, Duration::ZERO);
+    let mut rows = 0;
+    let mut spent = Duration::ZERO;
     loop {
         let view = log.store.view();
         let found = time_scan(&mut spent, || {
@@ -202,7 +204,8 @@ fn bench_attempts(log: &mut TimedMachine) {
 }
 
 fn bench_buckets(log: &mut TimedMachine, rows: BucketKind, job: &str) {
-    let (mut count, mut spent) = (0, Duration::ZERO);
+    let mut count = 0;
+    let mut spent = Duration::ZERO;
     loop {
         let view = log.store.view();
         let found = time_scan(&mut spent, || {
@@ -221,7 +224,8 @@ fn bench_buckets(log: &mut TimedMachine, rows: BucketKind, job: &str) {
 }
 
 fn bench_events(log: &mut TimedMachine) {
-    let (mut rows, mut spent) = (0, Duration::ZERO);
+    let mut rows = 0;
+    let mut spent = Duration::ZERO;
     loop {
         let view = log.store.view();
         let found = time_scan(&mut spent, || {
@@ -243,7 +247,8 @@ fn bench_events(log: &mut TimedMachine) {
 }
 
 fn bench_retained_events(log: &mut TimedMachine) {
-    let (mut rows, mut spent) = (0, Duration::ZERO);
+    let mut rows = 0;
+    let mut spent = Duration::ZERO;
     let view = log.store.view();
     for tenant_retention in upkeep::tenant_retentions(&view).unwrap() {
         let found = time_scan(&mut spent, || {
@@ -353,15 +358,16 @@ fn event(tenant: &Tenant, entry: u64, position: usize) -> NewEvent {
 
 fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, start: Timestamp) -> Attempt {
     let is_dead_letter = u64::from(seq.position) % DEAD_LETTER_INTERVAL == 0;
-    let outcome = match is_dead_letter {
-        false => Outcome::Delivered,
-        true => Outcome::Failed(Failure {
+    let outcome = if is_dead_letter {
+        Outcome::Failed(Failure {
             class: FailureClass::Permanent,
             cause: Cause::Auth,
             disables: false,
             slow_down: false,
             why: "the receiver said no".to_owned(),
-        }),
+        })
+    } else {
+        Outcome::Delivered
     };
     Attempt {
         exchange: None,
@@ -383,9 +389,10 @@ fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, start: Timestam
         node: NodeId(1),
         start,
         duration: Span::from_millis(20),
-        verdict: match is_dead_letter {
-            false => Verdict::Settle,
-            true => Verdict::DeadLetter(DeathReason::Permanent),
+        verdict: if is_dead_letter {
+            Verdict::DeadLetter(DeathReason::Permanent)
+        } else {
+            Verdict::Settle
         },
         outcome,
         observed: Observed {

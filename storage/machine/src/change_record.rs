@@ -355,7 +355,8 @@ named!(ChangeAction, Cause, JobKind, JobState, PortalTheme, Role);
 
 /// Formats a timestamp as RFC 3339 in UTC, with six fractional digits.
 fn format_timestamp(at: Timestamp) -> String {
-    let (days, micros) = (at.0 / Span::DAY.0, at.0 % Span::DAY.0);
+    let days = at.0 / Span::DAY.0;
+    let micros = at.0 % Span::DAY.0;
     let (year, month, day) = date_from_days(days);
     let seconds = micros / 1_000_000;
     format!(
@@ -371,7 +372,8 @@ fn format_timestamp(at: Timestamp) -> String {
 /// the last day of its year. It counts in eras of 400 years, because all such eras have the same number of days.
 fn date_from_days(days: u64) -> (u64, u64, u64) {
     let days = days + 719_468;
-    let (era, day) = (days / 146_097, days % 146_097);
+    let era = days / 146_097;
+    let day = days % 146_097;
     let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
     let day = day - (365 * year + year / 4 - year / 100);
     let month = (5 * day + 2) / 153;

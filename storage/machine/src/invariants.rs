@@ -122,7 +122,9 @@ impl InvariantChecker {
         read: &dyn StoreReader,
         targets: &DestinationShards,
     ) -> Result<(), StoreError> {
-        let (mut due, mut letters, mut expiries) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        let mut due = BTreeSet::new();
+        let mut letters = BTreeSet::new();
+        let mut expiries = BTreeSet::new();
         let mut counts: BTreeMap<DestinationCountsKey, DestinationCounts> = BTreeMap::new();
         let mut shards: BTreeMap<ShardId, u64> = BTreeMap::new();
         for (key, delivery) in all_rows::<DeliveryKey>(read)? {
@@ -310,7 +312,9 @@ impl InvariantChecker {
             });
         }
         for key in expected {
-            let (partition, tenant, seq) = (key.partition, key.tenant, key.seq);
+            let partition = key.partition;
+            let tenant = key.tenant;
+            let seq = key.seq;
             let cursor = cursors.get(&EventCursorKey { partition, tenant });
             let below = cursor.is_some_and(|EventCursor(cursor)| seq < *cursor);
             let retained = retained.get(&RetainedEventKey {
@@ -332,7 +336,8 @@ impl InvariantChecker {
                 continue;
             };
             if let Some(retained) = retained {
-                let (named, chosen) = (&retained.destinations, &event.new.destinations);
+                let named = &retained.destinations;
+                let chosen = &event.new.destinations;
                 let all = named.len() == chosen.len() && chosen.iter().all(|number| named.contains(number));
                 self.expect(all && (!retained.stripped || event.stripped.is_some()), || {
                     format!(
@@ -449,7 +454,8 @@ impl InvariantChecker {
         before: &dyn StoreReader,
         after: &dyn StoreReader,
     ) -> Result<(), StoreError> {
-        let (then, now): (Timestamp, Timestamp) = (clock(before)?, clock(after)?);
+        let then: Timestamp = clock(before)?;
+        let now: Timestamp = clock(after)?;
         self.expect(now >= then, || {
             format!("the cluster time went back from {then:?} to {now:?}")
         });

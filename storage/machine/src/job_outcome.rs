@@ -53,9 +53,10 @@ pub(crate) fn record_state_change(
                 has_failed: true,
                 ..by
             });
-            match by.has_failed {
-                true => Ok(()),
-                false => move_to_counter(context, key, by, |outcome| &mut outcome.retrying),
+            if by.has_failed {
+                Ok(())
+            } else {
+                move_to_counter(context, key, by, |outcome| &mut outcome.retrying)
             }
         }
         DeliveryState::Delivered { .. } => {

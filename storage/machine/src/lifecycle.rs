@@ -120,9 +120,10 @@ pub(crate) fn move_to_dead_letters(
         let counter = CauseCountKey::for_dead_letter(&letter_key, letter.cause);
         context.tally.increment_cause(counter);
     }
-    match target.holds_behind_dead {
-        true => Ok(()),
-        false => advance_ordering_group(context, target, key, &delivery),
+    if target.holds_behind_dead {
+        Ok(())
+    } else {
+        advance_ordering_group(context, target, key, &delivery)
     }
 }
 
@@ -203,9 +204,12 @@ pub(crate) fn advance_ordering_group(
     let next = ordering::leave_group(context, key, group)?;
     // Do not make the next delivery due if the destination has been removed. Its deliveries are being cancelled in
     // order of due time, so the cancellation could miss a delivery whose due time changed.
-    let Some((next, mut waiting)) = next.filter(|_| !target.removed) else {
+    let Some((next, mut waiting)) = next else {
         return Ok(());
     };
+    if target.removed {
+        return Ok(());
+    }
     leave_state(context, target, &next, &waiting)?;
     waiting.first_due = waiting.first_due.max(context.now);
     waiting.held_before = target.held;

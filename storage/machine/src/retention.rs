@@ -127,7 +127,8 @@ mod tests {
 
     #[test]
     fn bucket_expires_with_newest_possible_row() {
-        let (day, hour) = (Span::DAY.0, Span::HOUR.0);
+        let day = Span::DAY.0;
+        let hour = Span::HOUR.0;
         let is_expired =
             |rows, bucket, now| is_bucket_expired(rows, bucket, &SHORT_RETENTION, Timestamp(now));
 

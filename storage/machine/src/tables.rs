@@ -198,7 +198,8 @@ fn decode_value<K: RowKey>(key: &[u8], value: Bytes) -> Result<K::Value, StoreEr
 
 /// Returns the error for a row whose value cannot be decoded.
 pub(crate) fn unreadable_error(table: Table, key: &[u8], error: &DecodeError) -> StoreError {
-    let (key, detail) = (to_hex(key), error.full_message());
+    let key = to_hex(key);
+    let detail = error.full_message();
     if error.is_from_newer_version() {
         StoreError::UnknownRow { table, key, detail }
     } else {

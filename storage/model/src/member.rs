@@ -1,5 +1,5 @@
 //! The requested membership of the cluster. The state stores the requested members, and a task on the leader (the
-//! steward) changes the Raft membership step by step to match.
+//! reconciler) changes the Raft membership step by step to match.
 
 use crate::ids::{LogIndex, NodeId};
 

@@ -69,7 +69,8 @@ impl Retention {
     pub fn bounds_violations(&self) -> Vec<RetentionOutOfBounds> {
         let day = limits::RETENTION_MIN;
         let letters_max = limits::DEAD_LETTER_RETENTION_MAX;
-        let (keys_min, keys_max) = (limits::IDEMPOTENCY_WINDOW_MIN, limits::IDEMPOTENCY_WINDOW_MAX);
+        let keys_min = limits::IDEMPOTENCY_WINDOW_MIN;
+        let keys_max = limits::IDEMPOTENCY_WINDOW_MAX;
         let rows = [
             ("attempts", self.attempts, day, limits::ATTEMPT_RETENTION_MAX),
             ("events", self.events, day, limits::EVENT_RETENTION_MAX),

@@ -55,7 +55,8 @@ impl SearchQuery {
 
     /// Whether the search finds this event.
     pub fn matches(&self, event: &Event) -> bool {
-        let (new, attributes) = (&event.new, &event.new.details.attributes);
+        let new = &event.new;
+        let attributes = &event.new.details.attributes;
         let idempotency_key = new.idempotency.as_ref().map(|key| key.key.as_str());
         match self {
             Self::Event(id) => event.id == *id,
@@ -108,7 +109,8 @@ pub fn strip_number_sign(text: &str) -> &str {
 /// Parses `name=value`. A string that has `=` only at its end, such as padded base64, is not an attribute.
 fn parse_attribute(text: &str) -> Option<(String, String)> {
     let (name, value) = text.split_once('=')?;
-    let (name, value) = (name.trim(), strip_quotes(value));
+    let name = name.trim();
+    let value = strip_quotes(value);
     let is_known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     let is_name = !name.is_empty() && name.bytes().all(is_known);
     (is_name && !value.trim_matches('=').is_empty()).then(|| (name.to_owned(), value.to_owned()))

@@ -43,9 +43,10 @@ pub(crate) fn store_error(operation: impl Into<String>) -> impl FnOnce(rocksdb::
         // truncated.
         let is_truncated = text.contains("Column family not found");
         let is_missing = is_truncated || text.contains("No such file") || text.contains("does not exist");
-        let operation = match is_truncated {
-            true => format!("{operation} (its MANIFEST is truncated)"),
-            false => operation,
+        let operation = if is_truncated {
+            format!("{operation} (its MANIFEST is truncated)")
+        } else {
+            operation
         };
         let kind = match error.kind() {
             // The store never removes a file that it still needs, so a missing file counts as corruption.

@@ -182,7 +182,9 @@ impl RocksStore {
             .raw_iterator_cf_opt(family_handle(self.db(), column_family), options);
         rows.seek_to_first();
         let mut bytes = MIB;
-        while let Some((key, value)) = rows.item().filter(|_| bytes <= available_bytes) {
+        while let Some((key, value)) = rows.item()
+            && bytes <= available_bytes
+        {
             let is_blob = column_family == TableFamily::Events && value.len() as u64 >= BLOB_BYTES_MIN;
             bytes += (key.len()
                 + if is_blob {
@@ -248,7 +250,9 @@ struct BlobFile {
 /// space to justify rewriting both those blob files and the table files. It must be a prefix because RocksDB selects
 /// blob files only by age, and cannot rewrite one without rewriting all older ones.
 fn files_worth_rewriting(files: &[BlobFile], table_bytes: u64, cost_max: u64) -> &[BlobFile] {
-    let (mut written, mut freed, mut count) = (table_bytes, 0, 0);
+    let mut written = table_bytes;
+    let mut freed = 0;
+    let mut count = 0;
     for (index, file) in files.iter().enumerate() {
         written += file.live_bytes;
         freed += file.garbage_bytes;

@@ -127,7 +127,8 @@ impl RocksStore {
         let mut options = CompactOptions::default();
         options.set_exclusive_manual_compaction(false);
         options.set_bottommost_level_compaction(bottom);
-        let (start, end) = (prefix.map(|prefix| [prefix]), prefix.map(|prefix| [prefix + 1]));
+        let start = prefix.map(|prefix| [prefix]);
+        let end = prefix.map(|prefix| [prefix + 1]);
         self.db()
             .compact_range_cf_opt(family_handle(self.db(), column_family), start, end, &options);
         // `compact_range_cf_opt` returns no status. Flush afterwards, because the flush fails if the compaction failed.

@@ -122,7 +122,8 @@ impl RocksStore {
     }
 
     fn from_db(db: DB, shared: SharedResources) -> Self {
-        let (db, cache) = (Arc::new(db), Arc::default());
+        let db = Arc::new(db);
+        let cache = Arc::default();
         Self {
             latest: Arc::new(Mutex::new(StateView::new(&db, &cache, 0))),
             db,

@@ -107,9 +107,10 @@ impl StoreReader for StateView {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         let (column_family, first) = family_and_prefix(table);
         let read = |key: &[u8]| self.get_from_db(column_family, key, || format!("read a row of {table:?}"));
-        match cache::is_cached_table(table) {
-            true => self.get_cached(stored_key(first, key), read),
-            false => read(&stored_key(first, key)),
+        if cache::is_cached_table(table) {
+            self.get_cached(stored_key(first, key), read)
+        } else {
+            read(&stored_key(first, key))
         }
     }
 

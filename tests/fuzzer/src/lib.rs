@@ -181,7 +181,8 @@ pub fn without_memory_tracking(check: impl FnOnce()) {
 pub fn json_nested_in_strings(rounds: usize) -> String {
     (0..rounds).fold("0".to_owned(), |inner, _| {
         let inner = inner.replace('\\', r"\u005c").replace('"', r"\u0022");
-        let (open, close) = ("[".repeat(100), "]".repeat(100));
+        let open = "[".repeat(100);
+        let close = "]".repeat(100);
         format!(r#"{open}{{"$serde_json::private::RawValue":"{inner}"}}{close}"#)
     })
 }

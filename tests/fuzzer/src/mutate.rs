@@ -110,9 +110,10 @@ impl InputMutator {
 
     fn grow_input(&self, input: &mut Vec<u8>, random: &mut FuzzRng) {
         let room = self.bytes_max.saturating_sub(input.len()) >> random.pick(&[0, 0, 2, 4, 6]);
-        let first = match random.one_in(4) {
-            true => random_element_range(input, random),
-            false => random_token_range(input, random),
+        let first = if random.one_in(4) {
+            random_element_range(input, random)
+        } else {
+            random_token_range(input, random)
         };
         let unit = input[first.clone()].to_vec();
         let times = |bytes: usize| room / bytes.max(1);

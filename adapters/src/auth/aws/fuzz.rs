@@ -47,7 +47,8 @@ fn parses_any_response_within_limits() {
                     headers: HeaderMap::new(),
                     body: Bytes::new(),
                 };
-                let (service, region) = ("s3", "eu-west-1");
+                let service = "s3";
+                let region = "eu-west-1";
                 drop(sigv4::sign_request(
                     request,
                     &keys,

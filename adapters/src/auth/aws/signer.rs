@@ -79,7 +79,8 @@ impl AwsSigner {
         net: &OutboundNetwork,
     ) -> Result<Self, Vec<InvalidField>> {
         let settings = &config.settings;
-        let (arn, external_id) = (settings.text(ROLE.name), settings.text(EXTERNAL_ID.name));
+        let arn = settings.text(ROLE.name);
+        let external_id = settings.text(EXTERNAL_ID.name);
         let role = |sts, auth_method| {
             KeySource::Role(Box::new(AssumedRole {
                 arn: arn.to_owned(),
@@ -99,7 +100,8 @@ impl AwsSigner {
             KeySource::Stored(stored_keys(&config.credential, "required")?)
         } else {
             let reason = "required, unless `settings.authentication` is `web_identity`";
-            let (keys, external_id) = (stored_keys(&config.credential, reason)?, external_id.to_owned());
+            let keys = stored_keys(&config.credential, reason)?;
+            let external_id = external_id.to_owned();
             role(
                 sts_url(region, endpoint)?,
                 RoleAuthMethod::AccessKey { keys, external_id },
@@ -176,7 +178,8 @@ impl AssumedRole {
             RoleAuthMethod::WebIdentity { identity, audience } => {
                 let token = issue_identity_token(identity.as_deref(), audience)?;
                 self.record_secrets(|secrets| secrets.tokens.push_front(token.clone()));
-                let (action, extra) = ("AssumeRoleWithWebIdentity", ("WebIdentityToken", token.as_str()));
+                let action = "AssumeRoleWithWebIdentity";
+                let extra = ("WebIdentityToken", token.as_str());
                 Ok(sts::build_request(&self.sts, action, &self.arn, extra))
             }
         }

@@ -55,7 +55,8 @@ pub(super) fn parse_temporary_keys(
 ) -> Option<(Credentials, Duration)> {
     let text = String::from_utf8_lossy(&response.excerpt);
     let part = |name: &str| xml_element_text(&text, name).filter(|_| response.status.is_success());
-    let (id, secret) = (part("AccessKeyId")?, part("SecretAccessKey")?);
+    let id = part("AccessKeyId")?;
+    let secret = part("SecretAccessKey")?;
     let token = part("SessionToken")?.to_owned();
     let keys = Credentials::new(id, secret, Some(token), None, "pushrail");
     Some((keys, remaining_lifetime(part("Expiration"), now)))
@@ -64,9 +65,10 @@ pub(super) fn parse_temporary_keys(
 /// Classifies a failed `AssumeRole`.
 pub(super) fn classify_error(response: &HttpResponse) -> SendError {
     let code = error_code(response).unwrap_or_default();
-    let status = match is_transient(&code) {
-        true => StatusCode::SERVICE_UNAVAILABLE,
-        false => response.status,
+    let status = if is_transient(&code) {
+        StatusCode::SERVICE_UNAVAILABLE
+    } else {
+        response.status
     };
     SendError {
         detail: format!(

@@ -119,10 +119,8 @@ const KNOWN_ERRORS: &[KnownStsError] = &[
 ///
 /// Invariant: the detail quotes nothing from the response, because a server can repeat the token in any form.
 pub(super) fn classify_error(response: &HttpResponse, audience: &str) -> SendError {
-    let (code, text) = (
-        error_code(response).unwrap_or_default(),
-        String::from_utf8_lossy(&response.excerpt),
-    );
+    let code = error_code(response).unwrap_or_default();
+    let text = String::from_utf8_lossy(&response.excerpt);
     let message = xml_element_text(&text, "Message").unwrap_or_default();
     let known = KNOWN_ERRORS
         .iter()
@@ -136,9 +134,10 @@ pub(super) fn classify_error(response: &HttpResponse, audience: &str) -> SendErr
         None if response.status.is_server_error() || sts::is_transient(&code) => (true, String::new()),
         None => (false, "; check that the server supports this action".to_owned()),
     };
-    let status = match is_transient {
-        true => StatusCode::SERVICE_UNAVAILABLE,
-        false => response.status,
+    let status = if is_transient {
+        StatusCode::SERVICE_UNAVAILABLE
+    } else {
+        response.status
     };
     SendError {
         detail: format!(

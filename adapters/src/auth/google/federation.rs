@@ -141,9 +141,10 @@ impl FederatedIdentity {
             Some(endpoint) => is_google_service(endpoint).map_err(|reason| invalid("endpoint", reason))?,
             None => true,
         };
-        let (audience, sts, iam) = match is_google {
-            true => (format!("https:{provider}"), STS, IAM_CREDENTIALS),
-            false => (origin.clone(), origin.as_str(), origin.as_str()),
+        let (audience, sts, iam) = if is_google {
+            (format!("https:{provider}"), STS, IAM_CREDENTIALS)
+        } else {
+            (origin.clone(), origin.as_str(), origin.as_str())
         };
         let url = |base: &str, path: &str| {
             endpoint::join_path(base, path).map_err(|reason| invalid("endpoint", reason))

@@ -200,15 +200,19 @@ impl MongoServerConfig {
             user => format!("{}:{}@", encoded(user), encoded(password)),
         };
         let options = self.options.iter();
-        let options = options.filter(|(name, _)| match self.uses_certificate_auth() {
-            // Such users always belong to `$external`, the driver's default, even if a TXT record names another source.
-            true => name.as_str() != "authsource",
-            false => !user.is_empty() || !name.starts_with("auth"),
+        let options = options.filter(|(name, _)| {
+            if self.uses_certificate_auth() {
+                // Such users always belong to `$external`, the driver's default, even if a TXT record names another source.
+                name.as_str() != "authsource"
+            } else {
+                !user.is_empty() || !name.starts_with("auth")
+            }
         });
         let options: Vec<String> = options
             .map(|(name, value)| format!("{name}={}", encoded(value)))
             .collect();
-        let (hosts, options) = (self.hosts.join(","), options.join("&"));
+        let hosts = self.hosts.join(",");
+        let options = options.join("&");
         format!("mongodb://{login}{hosts}/{}?{options}", self.database)
     }
 }
@@ -258,8 +262,9 @@ fn check_hosts(hosts: &[String]) -> Result<(), String> {
     let is_plain = |next: char| next.is_alphanumeric() || "-._:[]".contains(next);
     // The driver treats a host that ends in `.sock` as the path of a Unix socket.
     let is_tcp = |host: &String| host.chars().all(is_plain) && !host.ends_with(".sock");
-    match hosts.iter().all(is_tcp) {
-        true => Ok(()),
-        false => Err("must name hosts by name or IP address; Unix sockets are not allowed".to_owned()),
+    if hosts.iter().all(is_tcp) {
+        Ok(())
+    } else {
+        Err("must name hosts by name or IP address; Unix sockets are not allowed".to_owned())
     }
 }

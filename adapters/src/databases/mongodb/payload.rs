@@ -20,7 +20,8 @@ pub(super) fn to_bson(mut json: &str) -> Option<Bson> {
 /// Consumes one value from the start of `rest`.
 fn parse_value(rest: &mut &str, levels_left: usize) -> Option<Bson> {
     if consume_bracket(rest, '{') {
-        let (levels_left, mut document) = (levels_left.checked_sub(1)?, Document::new());
+        let levels_left = levels_left.checked_sub(1)?;
+        let mut document = Document::new();
         while !consume_bracket(rest, '}') {
             // BSON keys are NUL-terminated, so a key cannot contain NUL.
             let key = parse_string(rest).filter(|key| !key.contains('\0'))?;
@@ -29,7 +30,8 @@ fn parse_value(rest: &mut &str, levels_left: usize) -> Option<Bson> {
         return Some(Bson::Document(document));
     }
     if consume_bracket(rest, '[') {
-        let (levels_left, mut array) = (levels_left.checked_sub(1)?, Vec::new());
+        let levels_left = levels_left.checked_sub(1)?;
+        let mut array = Vec::new();
         while !consume_bracket(rest, ']') {
             array.push(parse_value(rest, levels_left)?);
         }
@@ -72,11 +74,12 @@ fn parse_string(rest: &mut &str) -> Option<String> {
 /// Converts a JSON number to the first of these types that can hold it: an integer, a double, a Decimal128 or a string.
 fn parse_number(literal: &str) -> Bson {
     // Parse `-0` as a double, because integers have no negative zero.
-    let usual = match literal.contains(['.', 'e', 'E']) || literal == "-0" {
-        true => parse_exact_double(literal).map(Bson::Double),
-        false => (literal.parse().map(Bson::Int32))
+    let usual = if literal.contains(['.', 'e', 'E']) || literal == "-0" {
+        parse_exact_double(literal).map(Bson::Double)
+    } else {
+        (literal.parse().map(Bson::Int32))
             .or_else(|_| literal.parse().map(Bson::Int64))
-            .ok(),
+            .ok()
     };
     usual
         .or_else(|| literal.parse().map(Bson::Decimal128).ok())

@@ -28,7 +28,8 @@ pub(super) fn convert_driver_error(error: &Error) -> SendError {
             detail: error.kind.to_string(),
         };
     };
-    let (code, message) = (command.code, &command.message);
+    let code = command.code;
+    let message = &command.message;
     match rules::LABELS
         .into_iter()
         .find(|label| error.contains_label(label))
@@ -101,19 +102,20 @@ fn parse_write_error(error: &Document) -> EventSendResult {
         |_| message.split_whitespace().any(|word| word == "_id_"),
         |pattern| pattern.keys().eq(["_id"]),
     );
-    match code == DUPLICATE_KEY && is_id {
-        true => EventSendResult {
+    if code == DUPLICATE_KEY && is_id {
+        EventSendResult {
             fault: None,
             detail: ALREADY_EXISTED_DETAIL.to_owned(),
-        },
-        false => EventSendResult {
+        }
+    } else {
+        EventSendResult {
             fault: Some(SendFault::EventCode(code.to_string())),
             detail: format!(
                 "the server returned error {code}: {}{}",
                 message.trim_end_matches(':'),
                 invalid_fields(error).unwrap_or_default()
             ),
-        },
+        }
     }
 }
 
@@ -170,7 +172,9 @@ mod tests {
         let results = events
             .iter()
             .map(|event| (event.fault.is_none(), event.detail == ALREADY_EXISTED_DETAIL));
-        let (existed, rejected, inserted) = ((true, true), (false, false), (true, false));
+        let existed = (true, true);
+        let rejected = (false, false);
+        let inserted = (true, false);
         assert!(
             results.eq([existed, existed, rejected, rejected, inserted]),
             "{events:?}"

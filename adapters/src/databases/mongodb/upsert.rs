@@ -91,7 +91,8 @@ impl CollectionClient {
         batch: &[OutgoingEvent<'_>],
         collation: &Document,
     ) -> Result<(RawArrayBuf, Vec<Document>), SendError> {
-        let (mut updates, mut keys) = (RawArrayBuf::new(), Vec::new());
+        let mut updates = RawArrayBuf::new();
+        let mut keys = Vec::new();
         for dispatch in batch {
             let mut fields = document::from_event(dispatch, self.as_text, &self.fields)?;
             let absent: Vec<&str> = OPTIONAL
@@ -101,7 +102,8 @@ impl CollectionClient {
             fields.remove("_id");
             fields.insert(DOCUMENT_EVENT_ID, dispatch.event_id.as_str());
             // A new document gets its key from the filter.
-            let (mut values, mut filter) = (Document::new(), Document::new());
+            let mut values = Document::new();
+            let mut filter = Document::new();
             for name in &key.columns {
                 let value = fields.remove(name).unwrap_or(Bson::Null);
                 filter.insert(name.as_str(), doc! { "$eq": value.clone() });

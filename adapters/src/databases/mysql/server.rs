@@ -100,7 +100,8 @@ impl MySqlServer {
         let identity = pem
             .transpose()?
             .map(|(chain, key)| ClientIdentity::new(chain.into_bytes().into(), key.into_bytes().into()));
-        let (host, port) = (url.host_str().unwrap_or_default(), url.port().unwrap_or(PORT));
+        let host = url.host_str().unwrap_or_default();
+        let port = url.port().unwrap_or(PORT);
         Ok(Self {
             name: format!("{host}:{port}"),
             host: host.to_owned(),
@@ -214,7 +215,8 @@ impl MySqlServer {
             .relay
             .connect(TlsMode::Off, &self.host, self.port, until)
             .await?;
-        let (address, remote) = (endpoint.address(), endpoint.remote);
+        let address = endpoint.address();
+        let remote = endpoint.remote;
         let options = self.login.clone().ssl_opts(tls);
         let options = options
             .ip_or_hostname(address.ip().to_string())

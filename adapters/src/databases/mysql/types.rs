@@ -85,9 +85,12 @@ async fn query_table_definition(client: &mut Conn, table: &str) -> Result<String
 fn parse_column_kind(declared: &str) -> ColumnKind {
     let (type_name, arguments) = split_type(declared);
     let first = arguments.first().copied();
-    let integer = |bits| match type_name.contains("unsigned") {
-        true => ColumnKind::Number(NumericType::unsigned_integer(bits)),
-        false => ColumnKind::Number(NumericType::signed_integer(bits)),
+    let integer = |bits| {
+        if type_name.contains("unsigned") {
+            ColumnKind::Number(NumericType::unsigned_integer(bits))
+        } else {
+            ColumnKind::Number(NumericType::signed_integer(bits))
+        }
     };
     match type_name.split(' ').next().unwrap_or_default() {
         "char" | "varchar" | "tinytext" | "text" | "mediumtext" | "longtext" => {

@@ -30,7 +30,8 @@ impl MySqlTable {
         }
         let keys = key_values(&self.columns, key, &parameters);
         let result = client.exec_drop(&statement, parameters).await;
-        let (rows, affected) = (batch.len() as u64, client.affected_rows());
+        let rows = batch.len() as u64;
+        let affected = client.affected_rows();
         // The server counts 1 for a new row, 2 for a changed row and 0 for an unchanged row.
         let changed_all =
             affected == rows.saturating_add(count_existing_rows(rows, affected, &client.info()));

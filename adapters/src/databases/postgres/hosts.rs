@@ -130,7 +130,8 @@ impl PostgresHosts {
     /// Tries the hosts in order, and returns the first usable connection. If a host is slow to respond, the next host
     /// is tried concurrently.
     pub(super) async fn connect(&self, until: Instant) -> Result<Connection, SendError> {
-        let (count, first) = (self.addresses.len(), self.preferred.load(Ordering::Relaxed));
+        let count = self.addresses.len();
+        let first = self.preferred.load(Ordering::Relaxed);
         let share = (until - Instant::now()) / u32::try_from(count + 1).unwrap_or(u32::MAX);
         let mut untried = (first..first + count).map(|index| index % count);
         let mut connecting = FuturesUnordered::new();
@@ -235,12 +236,11 @@ pub(super) fn convert_driver_error(server: &str, error: &Error) -> SendError {
         None if message.contains("certificate") || error.to_string().contains("TLS") => SendFault::Tls,
         None => SendFault::Broken,
     };
-    let hint = match message.contains("does not support TLS") {
-        true => {
-            "; to connect without TLS, add `?sslmode=disable` to the URL, which leaves the password and events \
+    let hint = if message.contains("does not support TLS") {
+        "; to connect without TLS, add `?sslmode=disable` to the URL, which leaves the password and events \
              unencrypted"
-        }
-        false => "",
+    } else {
+        ""
     };
     SendError {
         fault,

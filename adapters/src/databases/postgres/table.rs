@@ -260,11 +260,9 @@ impl<'a> BatchInsert<'a> {
             encoding: schema.encoding(id),
         });
         let ids: Vec<_> = ids.collect();
-        let (text, table, list) = (
-            schema.text_expression(id),
-            &self.table,
-            placeholders(0, ids.len()),
-        );
+        let text = schema.text_expression(id);
+        let table = &self.table;
+        let list = placeholders(0, ids.len());
         let query = format!("SELECT {text} FROM {table} WHERE {} IN {list}", quoted(id));
         self.match_event_ids(&client.query_typed(&query, &with_declared_types(&ids)).await?)
     }
@@ -293,7 +291,8 @@ impl<'a> BatchInsert<'a> {
             }
             _ => String::new(),
         };
-        let (table, columns) = (&self.table, quoted_list(self.columns.keys()));
+        let table = &self.table;
+        let columns = quoted_list(self.columns.keys());
         format!(
             "INSERT INTO {table} ({columns}) VALUES {}{conflict}",
             rows.join(", ")

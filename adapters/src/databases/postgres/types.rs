@@ -35,7 +35,8 @@ pub(super) async fn query_column_types(
     for row in query_catalog(client, table, QUERY).await? {
         let column: String = row.try_get(0)?;
         if columns.get(&column).is_some_and(|part| part.path().is_some()) {
-            let (declared, labels): (String, Vec<String>) = (row.try_get(1)?, row.try_get(3)?);
+            let declared: String = row.try_get(1)?;
+            let labels: Vec<String> = row.try_get(3)?;
             let column_type = ColumnType {
                 kind: if labels.is_empty() {
                     parse_column_kind(&declared)

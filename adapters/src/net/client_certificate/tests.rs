@@ -115,7 +115,8 @@ fn chain_has_leaf_first_and_earliest_expiry() {
 
 #[test]
 fn errors_name_field_without_leaking_key() {
-    let ((leaf, key), (_, other_key)) = (certificate_and_key(), certificate_and_key());
+    let (leaf, key) = certificate_and_key();
+    let (_, other_key) = certificate_and_key();
     let line = key.lines().nth(1).unwrap();
     let traditional = key.replacen("KEY-----\n", "KEY-----\nProc-Type: 4,ENCRYPTED\n", 1);
     let request = leaf.replace("CERTIFICATE", "CERTIFICATE REQUEST");

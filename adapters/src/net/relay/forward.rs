@@ -44,7 +44,8 @@ pub(super) async fn copy_bidirectional(
     driver.set_nodelay(true).ok();
     let (mut from_driver, mut to_driver) = driver.split();
     let (mut from_server, mut to_server) = tokio::io::split(server);
-    let (received, is_abandoned) = (AtomicUsize::new(0), AtomicBool::new(false));
+    let received = AtomicUsize::new(0);
+    let is_abandoned = AtomicBool::new(false);
     let mut requests = pin!(async {
         let admit = |_| {
             received.store(0, Ordering::Relaxed);

@@ -31,10 +31,8 @@ pub(super) async fn accept(
     let _methods = read_length_prefixed(client).await?;
     client.write_all(&[5, 2]).await?;
     let _version = client.read_u8().await?;
-    let (user, password) = (
-        read_length_prefixed(client).await?,
-        read_length_prefixed(client).await?,
-    );
+    let user = read_length_prefixed(client).await?;
+    let password = read_length_prefixed(client).await?;
     let is_valid = user == login.user.as_bytes() && password == login.password.as_bytes();
     client.write_all(&[1, u8::from(!is_valid)]).await?;
     if !is_valid {

@@ -142,11 +142,9 @@ impl BrokerConnection {
             .call(&SASL_AUTHENTICATE, &request, RESPONSE_BYTES_MAX)
             .await?;
         let read = |response: &mut ResponseReader<'_>| {
-            let (error, message, bytes) = (
-                response.read_i16()?,
-                response.read_string()?,
-                response.read_bytes()?.to_vec(),
-            );
+            let error = response.read_i16()?;
+            let message = response.read_string()?;
+            let bytes = response.read_bytes()?.to_vec();
             let lifetime_millis = if version >= 1 { response.read_i64()? } else { 0 };
             Ok::<_, io::Error>((error, message, bytes, lifetime_millis))
         };
@@ -213,7 +211,8 @@ impl BrokerConnection {
         let read = ResponseReader(&response).read_list(|response| {
             let topic = topics.get_key_value(response.read_string()?.as_str());
             let partitions = response.read_list(|response| {
-                let (partition, error) = (response.read_i32()?, response.read_i16()?);
+                let partition = response.read_i32()?;
+                let error = response.read_i16()?;
                 let _offset_and_time = (response.read_i64()?, response.read_i64()?);
                 if version >= 5 {
                     let _log_start_offset = response.read_i64()?;
@@ -332,11 +331,9 @@ fn read_metadata(
     let requested: BTreeSet<&str> = requested.iter().copied().collect();
     let _throttled = response.read_i32()?;
     response.read_list(|response| {
-        let (id, host, port) = (
-            response.read_i32()?,
-            response.read_string()?,
-            response.read_i32()?,
-        );
+        let id = response.read_i32()?;
+        let host = response.read_string()?;
+        let port = response.read_i32()?;
         let _rack = response.read_string()?;
         let port = u16::try_from(port).map_err(io::Error::other)?;
         if brokers.len() >= CLUSTER_BROKERS_MAX {
@@ -354,11 +351,13 @@ fn read_metadata(
     })?;
     let _cluster_and_controller = (response.read_string()?, response.read_i32()?);
     response.read_list(|response| {
-        let (error, name) = (response.read_i16()?, response.read_string()?);
+        let error = response.read_i16()?;
+        let name = response.read_string()?;
         let _is_internal = response.read_bool()?;
         let mut leaders = response.read_list(|response| {
-            let (_error, partition, leader) =
-                (response.read_i16()?, response.read_i32()?, response.read_i32()?);
+            let _error = response.read_i16()?;
+            let partition = response.read_i32()?;
+            let leader = response.read_i32()?;
             if version >= 7 {
                 let _leader_epoch = response.read_i32()?;
             }

@@ -76,7 +76,8 @@ impl SaslLogin {
         config: &ValidatedConfig,
         net: &OutboundNetwork,
     ) -> Result<Option<Self>, Vec<InvalidField>> {
-        let (settings, credential) = (&config.settings, &config.credential);
+        let settings = &config.settings;
+        let credential = &config.credential;
         let invalid = |name: &str, reason: &str| vec![InvalidField::new(format!("settings.{name}"), reason)];
         let extensions = settings.map(EXTENSIONS.name);
         let is_oauth = settings.text("sasl") == OAUTHBEARER;
@@ -250,10 +251,11 @@ fn check_extension(name: &str, value: &str) -> Result<(), String> {
         return Err("is reserved for the access token".to_owned());
     }
     let is_printable = value.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic());
-    match (1..=VALUE_BYTES_MAX).contains(&value.len()) && is_printable {
-        true => Ok(()),
-        false => Err(format!(
+    if (1..=VALUE_BYTES_MAX).contains(&value.len()) && is_printable {
+        Ok(())
+    } else {
+        Err(format!(
             "must be a string of 1 to {VALUE_BYTES_MAX} printable ASCII characters"
-        )),
+        ))
     }
 }

@@ -67,7 +67,9 @@ impl ScramClient {
     /// Returns the nonce, the salt and the iteration count of the server's challenge.
     fn parse_challenge<'a>(&self, message: &'a str) -> Result<(&'a str, Vec<u8>, u32), String> {
         let part = |name: &str| message.split(',').find_map(|part| part.strip_prefix(name));
-        let (nonce, salt, rounds) = (part("r="), part("s="), part("i="));
+        let nonce = part("r=");
+        let salt = part("s=");
+        let rounds = part("i=");
         let nonce = nonce.filter(|nonce| nonce.starts_with(&self.nonce) && nonce.len() > self.nonce.len());
         let salt = salt.and_then(|salt| STANDARD.decode(salt).ok());
         let rounds = rounds.and_then(|rounds| rounds.parse().ok());
@@ -89,10 +91,11 @@ impl ScramClient {
         let signature = message
             .strip_prefix(b"v=")
             .and_then(|text| STANDARD.decode(text).ok());
-        match signature.is_some_and(|signature| signature == self.expected) {
-            true => Ok(()),
-            false => Err("the server's SCRAM signature is wrong, so the server has not proved that it knows the user's \
-                 password".to_owned()),
+        if signature.is_some_and(|signature| signature == self.expected) {
+            Ok(())
+        } else {
+            Err("the server's SCRAM signature is wrong, so the server has not proved that it knows the user's \
+                 password".to_owned())
         }
     }
 
@@ -110,9 +113,10 @@ impl ScramClient {
     }
 
     fn hash(&self, bytes: &[u8]) -> Vec<u8> {
-        match self.uses_sha512 {
-            true => Sha512::digest(bytes).to_vec(),
-            false => Sha256::digest(bytes).to_vec(),
+        if self.uses_sha512 {
+            Sha512::digest(bytes).to_vec()
+        } else {
+            Sha256::digest(bytes).to_vec()
         }
     }
 
@@ -122,9 +126,10 @@ impl ScramClient {
             mac.update(message);
             mac.finalize().into_bytes().to_vec()
         }
-        match self.uses_sha512 {
-            true => compute_mac::<Hmac<Sha512>>(key, message),
-            false => compute_mac::<Hmac<Sha256>>(key, message),
+        if self.uses_sha512 {
+            compute_mac::<Hmac<Sha512>>(key, message)
+        } else {
+            compute_mac::<Hmac<Sha256>>(key, message)
         }
     }
 }

@@ -49,7 +49,9 @@ impl SupportedVersions {
         let error = response.read_i16()?;
         let mut versions = BTreeMap::new();
         response.read_list(|response| {
-            let (key, min, max) = (response.read_i16()?, response.read_i16()?, response.read_i16()?);
+            let key = response.read_i16()?;
+            let min = response.read_i16()?;
+            let max = response.read_i16()?;
             if used.contains(&key) {
                 versions.insert(key, min..=max);
             }
@@ -67,27 +69,29 @@ impl SupportedVersions {
             ));
         };
         let highest = *offered.end().min(api.versions.end());
-        match offered.contains(&highest) && api.versions.contains(&highest) {
-            true => Ok(highest),
-            false => Err(format!(
+        if offered.contains(&highest) && api.versions.contains(&highest) {
+            Ok(highest)
+        } else {
+            Err(format!(
                 "the broker supports {name} versions {} to {}, but Pushrail needs one from {} to {} (Kafka 1.0 to 4.x)",
                 offered.start(),
                 offered.end(),
                 api.versions.start(),
                 api.versions.end(),
-            )),
+            ))
         }
     }
 
     /// Checks that the broker accepts records with this compression.
     pub(super) fn check_compression_support(&self, compression: Compression) -> Result<(), String> {
         let version = self.highest_common_version(&PRODUCE)?;
-        match compression == Compression::Zstd && version < PRODUCE_WITH_ZSTD {
-            true => Err(format!(
+        if compression == Compression::Zstd && version < PRODUCE_WITH_ZSTD {
+            Err(format!(
                 "zstd needs Kafka 2.1 or later (Produce version {PRODUCE_WITH_ZSTD}), but the broker supports up to \
                  version {version}; choose another `compression`"
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 }

@@ -50,9 +50,10 @@ impl NatsMessage {
         if subject.is_empty() || subject.contains(['*', '>']) {
             return Err(SendFault::Unsendable);
         }
-        let (body, content_type) = match is_enveloped {
-            true => (envelope::to_json(dispatch)?, "application/json"),
-            false => (dispatch.body.to_vec(), dispatch.content_type),
+        let (body, content_type) = if is_enveloped {
+            (envelope::to_json(dispatch)?, "application/json")
+        } else {
+            (dispatch.body.to_vec(), dispatch.content_type)
         };
         let own = OWN_HEADERS.map(str::to_owned).into_iter();
         let own = own.zip([dispatch.event_type, content_type, dispatch.tenant]);
@@ -104,9 +105,10 @@ impl NatsMessage {
 /// too, because the server treats such headers as instructions, for example to delete older messages.
 fn header_name(attribute: &str) -> String {
     let lower = attribute.to_ascii_lowercase();
-    match lower.starts_with("nats-") || OWN_HEADERS.contains(&lower.as_str()) {
-        true => format!("{RESERVED_PREFIX}{attribute}"),
-        false => attribute.to_owned(),
+    if lower.starts_with("nats-") || OWN_HEADERS.contains(&lower.as_str()) {
+        format!("{RESERVED_PREFIX}{attribute}")
+    } else {
+        attribute.to_owned()
     }
 }
 

@@ -232,13 +232,14 @@ impl JetStreamPublisher {
         let response = connection.find_stream(subject).await?;
         let may_be_remote = connection.may_be_leaf() || self.location.is_remote.load(Ordering::Relaxed);
         Ok(
-            match may_be_remote && response.has_code(&[NO_STREAM, NO_JETSTREAM]) {
-                true => PublishResponse::rejection(
+            if may_be_remote && response.has_code(&[NO_STREAM, NO_JETSTREAM]) {
+                PublishResponse::rejection(
                     STREAM_UNREACHABLE,
                     "the server has no route to a stream for the subject; it may be a leaf node that has lost \
                      the connection to its hub",
-                ),
-                false => response,
+                )
+            } else {
+                response
             },
         )
     }

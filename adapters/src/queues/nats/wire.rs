@@ -90,7 +90,8 @@ impl NatsConnection {
         login: &NatsCredential,
         until: Instant,
     ) -> Result<Self, SendError> {
-        let (host, port) = (url.host_str().unwrap_or_default(), url.port().unwrap_or(PORT));
+        let host = url.host_str().unwrap_or_default();
+        let port = url.port().unwrap_or(PORT);
         let PlainConnection { mut tcp, mut remote } = streams.open(host, port, until).await?;
         if timeout(GREETING_WAIT, tcp.peek(&mut [0])).await.is_err() {
             match streams.start_tls(tcp, TlsMode::Verified, host, until).await {
@@ -109,9 +110,10 @@ impl NatsConnection {
         let info = read_server_info(&mut tcp)
             .await
             .map_err(|error| connection_error(&remote, &error))?;
-        let io: Box<dyn AsyncStream> = match url.scheme() == "tls" || info.tls_required {
-            true => streams.start_tls(tcp, TlsMode::Verified, host, until).await?,
-            false => Box::new(tcp),
+        let io: Box<dyn AsyncStream> = if url.scheme() == "tls" || info.tls_required {
+            streams.start_tls(tcp, TlsMode::Verified, host, until).await?
+        } else {
+            Box::new(tcp)
         };
         Self::log_in(io, remote, info, login).await
     }
@@ -212,7 +214,9 @@ impl NatsConnection {
                 responses.insert(index, PublishResponse::rejection(TOO_LARGE, detail));
                 continue;
             }
-            let (subject, inbox, number) = (&message.subject, &self.inbox, first + index as u64);
+            let subject = &message.subject;
+            let inbox = &self.inbox;
+            let number = first + index as u64;
             let line = format!("HPUB {subject} {inbox}.{number} {} {bytes}\r\n", head.len());
             for part in [line.as_bytes(), head.as_bytes(), &message.body, b"\r\n"] {
                 out.extend_from_slice(part);
@@ -255,7 +259,8 @@ impl NatsConnection {
         // Mark the connection as not reusable until the whole response is read, because the caller may cancel this
         // future midway.
         let was_reusable = std::mem::replace(&mut self.is_reusable, false);
-        let (inbox, filter) = (&self.inbox, json!({ "subject": subject }).to_string());
+        let inbox = &self.inbox;
+        let filter = json!({ "subject": subject }).to_string();
         let request = format!(
             "PUB $JS.API.STREAM.NAMES {inbox}.{own} {}\r\n{filter}\r\n",
             filter.len()

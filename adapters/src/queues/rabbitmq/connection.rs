@@ -59,7 +59,8 @@ impl AmqpConnection {
             },
             ..AMQPUri::default()
         };
-        let (dropped, tasks) = (CancellationToken::new(), Handle::current());
+        let dropped = CancellationToken::new();
+        let tasks = Handle::current();
         let close_on_drop = dropped.clone().drop_guard();
         let properties = ConnectionProperties::default().with_connection_name("pushrail".into());
         let runtime = lapin::runtime::default_runtime()?;

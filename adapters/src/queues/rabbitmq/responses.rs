@@ -141,9 +141,10 @@ pub(super) fn parse_confirmations(
                     EventSendResult::default()
                 }
                 (None, Err(_), Some(reason)) => {
-                    let code = match messages.len() == 1 || error_applies_to(message, reason) {
-                        true => error_code(reason),
-                        false => CHANNEL_CLOSED.to_owned(),
+                    let code = if messages.len() == 1 || error_applies_to(message, reason) {
+                        error_code(reason)
+                    } else {
+                        CHANNEL_CLOSED.to_owned()
                     };
                     rejected_result(code, reason.to_string())
                 }

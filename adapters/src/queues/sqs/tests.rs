@@ -88,10 +88,8 @@ fn newer_aws_partition_needs_format_3() {
             ..ValidatedConfig::default()
         })
     };
-    let (url, region) = (
-        "https://sqs.eusc-de-east-1.amazonaws.eu/1/events",
-        "eusc-de-east-1",
-    );
+    let url = "https://sqs.eusc-de-east-1.amazonaws.eu/1/events";
+    let region = "eusc-de-east-1";
     let role = aws::ROLE.example;
 
     assert_eq!(field(json!({ "url": url })), Some("settings.url"));
@@ -110,7 +108,8 @@ fn newer_aws_partition_needs_format_3() {
 fn encodes_or_omits_values_sqs_rejects() {
     let message = |body: &'static [u8]| test_client("q").build_message(0, &sample_event("evt_1", body));
 
-    let (text, control) = (message("ä 😀\n".as_bytes()).unwrap(), message(b"\x00{}").unwrap());
+    let text = message("ä 😀\n".as_bytes()).unwrap();
+    let control = message(b"\x00{}").unwrap();
 
     assert_eq!(text["MessageBody"], "ä 😀\n");
     assert_eq!(control["MessageBody"], "AHt9");

@@ -138,9 +138,10 @@ impl ClickHouseClient {
             None => matches!(reply.observed.status, Some(400 | 403..=405)),
         };
         let needs_types = columns::has_payload_fields(&self.http.kind.columns);
-        match is_delivered(&reply) || (is_forbidden && !needs_types) {
-            true => Ok(RowLayout::from_description(&self.http.kind.columns, &body)),
-            false => Err(Box::new(reply)),
+        if is_delivered(&reply) || (is_forbidden && !needs_types) {
+            Ok(RowLayout::from_description(&self.http.kind.columns, &body))
+        } else {
+            Err(Box::new(reply))
         }
     }
 

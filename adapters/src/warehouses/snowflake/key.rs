@@ -27,9 +27,10 @@ pub(super) fn is_encrypted(pem: &str) -> bool {
 
 /// Validates a key as far as is possible without its passphrase.
 pub(super) fn validate(pem: &str) -> Result<(), String> {
-    match is_encrypted(pem) {
-        true => parse_encrypted(pem).map(drop),
-        false => RsaSigningKey::parse(pem).map(drop),
+    if is_encrypted(pem) {
+        parse_encrypted(pem).map(drop)
+    } else {
+        RsaSigningKey::parse(pem).map(drop)
     }
 }
 

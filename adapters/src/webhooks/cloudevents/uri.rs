@@ -58,9 +58,10 @@ fn encode_authority(text: &str) -> String {
         Some(_) | None => (server, String::new()),
     };
     let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
-    match address.is_some_and(|address| address.parse::<Ipv6Addr>().is_ok()) {
-        true => format!("{user}{host}{port}"),
-        false => format!("{user}{}{port}", percent_encode(host, "")),
+    if address.is_some_and(|address| address.parse::<Ipv6Addr>().is_ok()) {
+        format!("{user}{host}{port}")
+    } else {
+        format!("{user}{}{port}", percent_encode(host, ""))
     }
 }
 
@@ -78,9 +79,10 @@ fn percent_encode(part: &str, allowed: &str) -> String {
         let digits = bytes.get(index + 1..index + 3);
         let is_escape = byte == b'%' && digits.is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit));
         let is_common = byte.is_ascii_alphanumeric() || b"-._~!$&'()*+,;=".contains(&byte);
-        match is_escape || is_common || allowed.as_bytes().contains(&byte) {
-            true => encoded.push(byte.into()),
-            false => encoded.push_str(percent_encode_byte(byte)),
+        if is_escape || is_common || allowed.as_bytes().contains(&byte) {
+            encoded.push(byte.into())
+        } else {
+            encoded.push_str(percent_encode_byte(byte))
         }
     }
     encoded

@@ -48,7 +48,8 @@ impl Client {
         let mut pause = PAUSE_FIRST;
         let mut round = 0;
         loop {
-            let (mut reached, mut needs_change) = (false, true);
+            let mut reached = false;
+            let mut needs_change = true;
             for step in 0..self.nodes.len() {
                 let at = (first + step) % self.nodes.len();
                 let Some(node) = self.nodes.get(at) else { continue };
@@ -56,9 +57,10 @@ impl Client {
                 if left.is_zero() {
                     return Err(failed_tries.into_error());
                 }
-                let nodes_after = match self.uses_full_response_timeout {
-                    true => 0,
-                    false => self.nodes.len() - 1 - step,
+                let nodes_after = if self.uses_full_response_timeout {
+                    0
+                } else {
+                    self.nodes.len() - 1 - step
                 };
                 let time_limit = per_node_timeout(left, nodes_after).min(self.options.answer);
                 let mut outgoing = Request::new(request.clone());

@@ -264,10 +264,8 @@ mod tests {
         let result = |status: &Status| PublishResult {
             result: Some(publish_result::Result::Error(failure::to_message(status))),
         };
-        let (no, unknown) = (
-            result(&unavailable_status("no")),
-            result(&unavailable_status("unknown")),
-        );
+        let no = result(&unavailable_status("no"));
+        let unknown = result(&unavailable_status("unknown"));
         let invalid = result(&Status::invalid_argument("too large"));
         let accepted = PublishResult {
             result: Some(publish_result::Result::Accepted(Default::default())),

@@ -34,11 +34,12 @@ impl Trust {
                 .add(certificate)
                 .map_err(|error| rejected(error.to_string()))?;
         }
-        match store.is_empty() {
-            true => Err(rejected("no certificate was found".to_owned())),
-            false => Ok(Self {
+        if store.is_empty() {
+            Err(rejected("no certificate was found".to_owned()))
+        } else {
+            Ok(Self {
                 authorities: Some(pem.to_vec()),
-            }),
+            })
         }
     }
 

@@ -23,11 +23,13 @@ pub(crate) struct SyntaxError {
 
 /// Returns all objects of the file, in order.
 pub(crate) fn find_objects(text: &str) -> Result<Vec<LocatedObject<'_>>, SyntaxError> {
-    let values: Result<Vec<&RawValue>, Error> = match text.trim_start().starts_with('[') {
-        true => serde_json::from_str(text),
-        false => Deserializer::from_str(text).into_iter().collect(),
+    let values: Result<Vec<&RawValue>, Error> = if text.trim_start().starts_with('[') {
+        serde_json::from_str(text)
+    } else {
+        Deserializer::from_str(text).into_iter().collect()
     };
-    let (mut line, mut counted) = (1, 0);
+    let mut line = 1;
+    let mut counted = 0;
     let mut objects = Vec::new();
     for value in values.map_err(|error| invalid_json_error(&error))? {
         let json = value.get();

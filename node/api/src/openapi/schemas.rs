@@ -203,7 +203,8 @@ impl SchemaRegistry {
         side: SchemaDirection,
     ) -> Json {
         let mut forms = Vec::new();
-        let (mut names, mut meanings) = (Vec::new(), Vec::new());
+        let mut names = Vec::new();
+        let mut meanings = Vec::new();
         for option in options {
             if is_empty_message(&option.kind()) {
                 names.push(option.name().to_owned());
@@ -245,7 +246,9 @@ impl SchemaRegistry {
             | v1::Json::EmptyIsAbsent
             | v1::Json::Parsed => {
                 let kind = field.kind();
-                if let Some(entry) = kind.as_message().filter(|_| field.is_map()) {
+                if let Some(entry) = kind.as_message()
+                    && field.is_map()
+                {
                     let value_schema = self.type_schema(&entry.map_entry_value_field().kind(), side);
                     return json!({ "type": "object", "additionalProperties": value_schema });
                 }
@@ -261,9 +264,10 @@ impl SchemaRegistry {
         }
         let is_nullable =
             field.supports_presence() || form == v1::Json::EmptyIsNull || field.kind().as_enum().is_some();
-        match is_nullable && side == SchemaDirection::Response {
-            true => json!({ "anyOf": [schema, { "type": "null" }] }),
-            false => schema,
+        if is_nullable && side == SchemaDirection::Response {
+            json!({ "anyOf": [schema, { "type": "null" }] })
+        } else {
+            schema
         }
     }
 

@@ -110,9 +110,10 @@ impl ExportRow for Attempt {
             self.status.map(|status| status.to_string()).unwrap_or_default(),
             describe_failure(self),
             self.detail.clone(),
-            match self.excerpt_sealed {
-                true => SEALED.to_owned(),
-                false => String::from_utf8_lossy(&self.excerpt).into_owned(),
+            if self.excerpt_sealed {
+                SEALED.to_owned()
+            } else {
+                String::from_utf8_lossy(&self.excerpt).into_owned()
             },
             self.remote.clone(),
             self.node.to_string(),

@@ -78,10 +78,8 @@ impl<'a> LoadGenerator<'a> {
     /// Publishes at a fixed rate. A slow response does not delay the next call, because that would understate the
     /// latency.
     pub(super) async fn publish_at_fixed_rate(&self) -> Result<(), CliError> {
-        let (started_at, step) = (
-            tokio::time::Instant::now(),
-            Duration::from_secs(1) / self.options.rate,
-        );
+        let started_at = tokio::time::Instant::now();
+        let step = Duration::from_secs(1) / self.options.rate;
         let offsets = (0..)
             .map(|call_index| step * call_index)
             .take_while(|offset| *offset < self.options.time);
@@ -125,9 +123,10 @@ impl<'a> LoadGenerator<'a> {
         let webhooks = &self.tenants.webhooks;
         // With many tenants, each webhook first gets one event, and later events go to random webhooks. With one
         // tenant, events go to the webhooks in turn.
-        let webhook = match self.options.many_tenants && number >= webhooks.len() {
-            true => &webhooks[rand::random_range(0..webhooks.len())],
-            false => &webhooks[number % webhooks.len()],
+        let webhook = if self.options.many_tenants && number >= webhooks.len() {
+            &webhooks[rand::random_range(0..webhooks.len())]
+        } else {
+            &webhooks[number % webhooks.len()]
         };
         let mut payload = self.receiver.expect_event(webhook.behavior).into_bytes();
         payload.extend(br#","total":120,"country":"CH","text":""#);

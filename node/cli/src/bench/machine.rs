@@ -32,7 +32,8 @@ pub(super) struct MachineBaseline {
 }
 
 pub(super) async fn measure_baseline(options: &BenchOptions) -> Result<MachineBaseline, CliError> {
-    let (payload, time) = (Bytes::from(vec![b'x'; options.size]), options.time.min(TIME_MAX));
+    let payload = Bytes::from(vec![b'x'; options.size]);
+    let time = options.time.min(TIME_MAX);
     let syncs = tempfile::tempfile_in(&options.dir).and_then(|file| measure_sync_rate(file, &payload, time));
     let fdatasync_per_second = syncs.map_err(to_cli_error(format!(
         "write to the directory {} (--dir)",
@@ -52,7 +53,8 @@ pub(super) async fn measure_baseline(options: &BenchOptions) -> Result<MachineBa
 }
 
 fn measure_sync_rate(mut file: std::fs::File, payload: &[u8], time: Duration) -> io::Result<f64> {
-    let (started_at, mut syncs) = (Instant::now(), 0.0);
+    let started_at = Instant::now();
+    let mut syncs = 0.0;
     while started_at.elapsed() < time {
         file.write_all(payload)?;
         file.sync_data()?;

@@ -60,8 +60,10 @@ impl BenchRun<'_> {
         self.prepare(mode, &load).await?;
         load.take_latencies();
         self.receiver.take_handshakes();
-        let (published, arrived) = (load.event_count(), self.receiver.arrived_count());
-        let (started_at, cpu_before) = (Instant::now(), self.nodes.and_then(LocalCluster::cpu_time));
+        let published = load.event_count();
+        let arrived = self.receiver.arrived_count();
+        let started_at = Instant::now();
+        let cpu_before = self.nodes.and_then(LocalCluster::cpu_time);
 
         self.run_timed_phase(mode, &load).await?;
 
@@ -69,10 +71,8 @@ impl BenchRun<'_> {
         let cpu = self
             .nodes
             .and_then(|nodes| Some(nodes.cpu_time()?.since(cpu_before?)));
-        let (published, delivered) = (
-            load.event_count() - published,
-            self.receiver.arrived_count() - arrived,
-        );
+        let published = load.event_count() - published;
+        let delivered = self.receiver.arrived_count() - arrived;
         let rate = |count: usize| (count > 0).then(|| count as f64 / seconds);
         let per_event = |time: Duration| time.as_secs_f64() * 1e3 / published.max(delivered).max(1) as f64;
         let measured = ModeResult {

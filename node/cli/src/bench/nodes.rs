@@ -126,7 +126,8 @@ impl LocalCluster {
                 .await
                 .with_action(action)?;
             let owned = status.members.iter().map(|member| member.shards_owned);
-            let (min, max) = (owned.clone().min().unwrap_or(0), owned.max().unwrap_or(0));
+            let min = owned.clone().min().unwrap_or(0);
+            let max = owned.max().unwrap_or(0);
             if status.shards_unowned == 0 && min > max * 9 / 10 {
                 return Ok(());
             }

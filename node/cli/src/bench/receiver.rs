@@ -198,7 +198,8 @@ impl BenchReceiver {
     /// Waits until all published events have arrived.
     pub(super) async fn await_all(&self) -> Result<(), CliError> {
         let all = lock(&self.arrivals).expected;
-        let (mut arrived, mut since) = (self.arrived_count(), Instant::now());
+        let mut arrived = self.arrived_count();
+        let mut since = Instant::now();
         while arrived < all {
             tokio::time::sleep(Duration::from_millis(5)).await;
             if self.arrived_count() > arrived {
@@ -257,7 +258,8 @@ async fn accept_loop(
             continue;
         };
         while connections.try_join_next().is_some() {}
-        let (tls, arrivals) = (tls.clone(), Arc::clone(&arrivals));
+        let tls = tls.clone();
+        let arrivals = Arc::clone(&arrivals);
         let permit = Arc::clone(&keep_alive_permits).try_acquire_owned().ok();
         connections.spawn(async move {
             let Some(tls) = tls else {

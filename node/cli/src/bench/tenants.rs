@@ -54,9 +54,10 @@ impl BenchTenants {
             name: format!("hook-{number}"),
             behavior: WebhookBehavior::Instant,
         };
-        let webhooks: Vec<BenchWebhook> = match options.many_tenants {
-            true => (0..options.tenants).map(in_own_tenant).collect(),
-            false => (0..options.destinations).map(in_shared_tenant).collect(),
+        let webhooks: Vec<BenchWebhook> = if options.many_tenants {
+            (0..options.tenants).map(in_own_tenant).collect()
+        } else {
+            (0..options.destinations).map(in_shared_tenant).collect()
         };
         let mut ids: Vec<String> = webhooks.iter().map(|webhook| webhook.tenant.clone()).collect();
         ids.dedup();

@@ -105,7 +105,8 @@ pub(super) async fn remove(session: &mut Session, remove: RemoveArgs) -> Result<
 }
 
 pub(super) async fn replace(session: &mut Session, replace: ReplaceArgs) -> Result<(), CliError> {
-    let (leaves, joins) = (replace.node, replace.put.member.node);
+    let leaves = replace.node;
+    let joins = replace.put.member.node;
     let action = format!("replace node {leaves} with node {joins}");
     replace.confirm.require(&action)?;
     let request = ReplaceMemberRequest {
@@ -171,7 +172,8 @@ async fn poll_until_complete(
     action: &str,
     goal: &MembershipGoal,
 ) -> Result<ClusterStatusResponse, CliError> {
-    let (mut failed, mut last_printed) = (0, String::new());
+    let mut failed = 0;
+    let mut last_printed = String::new();
     loop {
         match fetch_status(&session.client)
             .await

@@ -58,7 +58,8 @@ pub(super) async fn run(session: &Session, backfill: BackfillArgs) -> Result<(),
     let until = until
         .map(|until| parse_time_flag(session, "--until", until))
         .transpose()?;
-    let (tenant, destination) = (backfill.tenant.tenant, backfill.destination);
+    let tenant = backfill.tenant.tenant;
+    let destination = backfill.destination;
     if backfill.dry_run {
         let request = CountBackfillRequest {
             tenant,

@@ -40,7 +40,8 @@ pub(crate) struct RecoverArgs {
 }
 
 pub(super) async fn run(session: &Session, recover: RecoverArgs) -> Result<(), CliError> {
-    let (tenant, destination) = (&recover.tenant.tenant, &recover.destination);
+    let tenant = &recover.tenant.tenant;
+    let destination = &recover.destination;
     if recover.dry_run {
         return count_recoverable(session, tenant, destination).await;
     }
@@ -57,9 +58,12 @@ pub(super) async fn run(session: &Session, recover: RecoverArgs) -> Result<(), C
         })
     };
     let response = session.send_change(action, &recover.request, send).await;
-    let response = response.map_err(|error| match error.message().contains("is paused") {
-        true => error.with_suggested_command("the same command with --resume"),
-        false => error,
+    let response = response.map_err(|error| {
+        if error.message().contains("is paused") {
+            error.with_suggested_command("the same command with --resume")
+        } else {
+            error
+        }
     })?;
     if response.resumed {
         session.print_note(&format!("{destination} was resumed"));

@@ -175,9 +175,10 @@ pub(super) fn detail_rows(destination: &Destination) -> Vec<(&'static str, Strin
         ),
         (
             "ordering",
-            match destination.hold_behind_dead {
-                true => "events wait behind a dead letter with the same ordering key",
-                false => "a dead letter does not block later events with the same ordering key",
+            if destination.hold_behind_dead {
+                "events wait behind a dead letter with the same ordering key"
+            } else {
+                "a dead letter does not block later events with the same ordering key"
             }
             .to_owned(),
         ),

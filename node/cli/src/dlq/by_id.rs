@@ -149,10 +149,8 @@ impl BulkOperation {
             .len()
             .div_ceil(IDS_PER_CALL_MAX)
             .saturating_sub(1);
-        let (bytes, max) = (
-            operation.request_id_for_call(last).len(),
-            limits::REQUEST_ID_BYTES_MAX,
-        );
+        let bytes = operation.request_id_for_call(last).len();
+        let max = limits::REQUEST_ID_BYTES_MAX;
         if bytes > max {
             let calls = format::pluralize(last + 1, "call", "calls");
             let message = format!(
@@ -214,7 +212,8 @@ impl BulkOperation {
 
     /// Builds the error for a failed call, and notes whether earlier calls took effect.
     fn partial_failure_error(&self, results: &BulkResults, error: CliError) -> CliError {
-        let (done, all) = (results.items.len(), self.deliveries.len());
+        let done = results.items.len();
+        let all = self.deliveries.len();
         if done == 0 {
             return error.with_retry_hint("--request-id", &self.id);
         }

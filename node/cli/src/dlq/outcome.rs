@@ -38,7 +38,8 @@ pub(super) fn failure_count(job: &DeadLetterJob) -> u64 {
 /// Returns the error to report if some of a job's deliveries failed, or if the command stopped waiting for the job.
 pub(super) fn incomplete_error(job: &DeadLetterJob) -> CliError {
     let outcome = job.outcome.unwrap_or_default();
-    let (id, tenant) = (&job.job, &job.tenant);
+    let id = &job.job;
+    let tenant = &job.tenant;
     let message = match job.outcome {
         Some(outcome) => describe(outcome),
         None => "the job is making no progress".to_owned(),
@@ -135,11 +136,10 @@ fn empty_replay_reason(request: &CountReplayRequest, found: ReplayPart) -> Strin
              cannot be replayed"
             .to_owned(),
     };
-    let excluded = match request.refilter {
-        true => "",
-        false => {
-            "; to check events again that an earlier --refilter excluded, add --refilter and omit --failed"
-        }
+    let excluded = if request.refilter {
+        ""
+    } else {
+        "; to check events again that an earlier --refilter excluded, add --refilter and omit --failed"
     };
     format!(
         "{reason}; to send events that were never routed to a destination, run: pushrail deliveries backfill \

@@ -59,11 +59,9 @@ pub(super) async fn wait_for_job(
             session.warn(&format!("{name} is waiting: {reason}"));
         }
         let polls = seen.borrow().polls;
-        let gives_up = match has_ended(&found) {
-            true if polls >= PENDING_POLLS_MAX => true,
-            true if polls == 1 && resume_hint(session, &found).await.is_some() => true,
-            true | false => polls >= BLOCKED_POLLS_MAX && is_blocked(session, &found).await,
-        };
+        let is_stuck_pending = has_ended(&found)
+            && (polls >= PENDING_POLLS_MAX || (polls == 1 && resume_hint(session, &found).await.is_some()));
+        let gives_up = is_stuck_pending || (polls >= BLOCKED_POLLS_MAX && is_blocked(session, &found).await);
         Ok((found, gives_up))
     };
     let on_progress = |job: &DeadLetterJob| {
@@ -106,7 +104,8 @@ impl JobProgressTracker {
 
 /// If the job or its destination is paused or disabled, returns a message with the command that resumes it.
 pub(super) async fn resume_hint(session: &Session, job: &DeadLetterJob) -> Option<String> {
-    let (tenant, id) = (&job.tenant, &job.job);
+    let tenant = &job.tenant;
+    let id = &job.job;
     if job.state() == DeadLetterJobState::Paused {
         return Some(format!(
             "the job is paused; to continue, run: pushrail jobs resume {id} --tenant {tenant}"
@@ -118,7 +117,8 @@ pub(super) async fn resume_hint(session: &Session, job: &DeadLetterJob) -> Optio
         DestinationState::Disabled => "disabled",
         DestinationState::Active | DestinationState::Removed | DestinationState::Unspecified => return None,
     };
-    let (tenant, name) = (&job.tenant, &destination.destination);
+    let tenant = &job.tenant;
+    let name = &destination.destination;
     Some(format!(
         "{name} is {state}, so replayed events are not delivered until you run: \
          pushrail destinations resume {name} --tenant {tenant}"
@@ -222,9 +222,10 @@ pub(super) fn check_not_cancelled(job: &DeadLetterJob) -> Result<(), CliError> {
 /// Returns an error unless the job has ended and all its deliveries have succeeded. If `is_held` is true, the
 /// destination is paused or disabled. Waiting deliveries are then not an error, because the job can only queue them.
 pub(super) fn check_outcome(job: &DeadLetterJob, is_held: bool) -> Result<(), CliError> {
-    match outcome::failure_count(job) == 0 && (is_settled(job) || (has_ended(job) && is_held)) {
-        true => Ok(()),
-        false => Err(outcome::incomplete_error(job)),
+    if outcome::failure_count(job) == 0 && (is_settled(job) || (has_ended(job) && is_held)) {
+        Ok(())
+    } else {
+        Err(outcome::incomplete_error(job))
     }
 }
 
@@ -267,7 +268,8 @@ mod tests {
     async fn failed_poll_does_not_end_wait() {
         let running = || Ok(job(DeadLetterJobState::Running, 3));
         let done = || Ok(job(DeadLetterJobState::Done, 9));
-        let (dead, silent) = (Err(ExitKind::Unavailable), Err(ExitKind::TimedOut));
+        let dead = Err(ExitKind::Unavailable);
+        let silent = Err(ExitKind::TimedOut);
 
         let over = poll_fake_job(&[dead.clone(), running(), silent, dead.clone(), done()]).await;
         let never = poll_fake_job(&[running(), dead]).await;
@@ -281,10 +283,8 @@ mod tests {
     #[test]
     fn reports_stall_and_progress_once() {
         let mut seen = JobProgressTracker::default();
-        let (three, four) = (
-            job(DeadLetterJobState::Running, 3),
-            job(DeadLetterJobState::Running, 4),
-        );
+        let three = job(DeadLetterJobState::Running, 3);
+        let four = job(DeadLetterJobState::Running, 4);
 
         let reported: Vec<bool> = [&three, &three, &four]
             .map(|job| seen.record_progress(job))
@@ -312,7 +312,8 @@ mod tests {
             };
             check_outcome(&job, is_held).map_err(|error| error.exit_kind())
         };
-        let (done, running) = (DeadLetterJobState::Done, DeadLetterJobState::Running);
+        let done = DeadLetterJobState::Done;
+        let running = DeadLetterJobState::Running;
 
         assert_eq!(exit(done, (9, 0, 0), false), Ok(()));
         assert_eq!(exit(done, (0, 0, 9), true), Ok(()));

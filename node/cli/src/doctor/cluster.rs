@@ -40,13 +40,16 @@ pub async fn diagnose(client: &Client) -> Result<DoctorReport, CliError> {
         Err(ClientError::Unreachable { tried }) if tried.iter().any(|entry| entry.tls.is_some())
     );
     let status = status.with_action(|| "examine the cluster".to_owned());
-    let status = status.map_err(|error| match error.is_transient() && !is_tls {
-        true => error.with_advice(
+    let status = status.map_err(|error| {
+        if error.is_transient() && !is_tls {
+            error.with_advice(
             "check --server, and make sure that a majority of the nodes is running. Without a majority, the \
              only API key that works is the one in auth.bootstrap_key_file. `pushrail doctor --data-dir DIR` \
              shows why a node does not start",
-        ),
-        false => error,
+        )
+        } else {
+            error
+        }
     })?;
     let mut report = DoctorReport::default();
     report.add_fact("answering_node", status.answering_node);

@@ -69,10 +69,8 @@ impl DoctorReport {
             remedy,
         } in &self.findings
         {
-            let (problem, remedy) = (
-                format::escape_to_one_line(problem),
-                format::escape_to_one_line(remedy),
-            );
+            let problem = format::escape_to_one_line(problem);
+            let remedy = format::escape_to_one_line(remedy);
             text.push_str(&format!("\n{severity}: {problem}\n  to do: {remedy}\n"));
         }
         if self.findings.is_empty() {

@@ -123,14 +123,16 @@ pub(super) fn write_attempt(
 /// Describes an earlier batch that was rejected because of one of its events.
 fn describe_batch_rejection(rejection: &Refusal, delivery: &str) -> String {
     let reason = rejection.failure.as_ref().map(|failure| failure.why.as_str());
-    let detail = match rejection.first_delivery == delivery {
-        true if rejection.excerpt_sealed => Some(" (the response is sealed)".to_owned()),
-        true => format_excerpt("response", &rejection.excerpt, rejection.excerpt_cut)
-            .map(|response| format!(" ({response})")),
-        false => {
-            let first = rejection.first_delivery.parse::<DeliveryId>().ok();
-            first.map(|first| format!("; the response is recorded with event {}", first.event))
+    let detail = if rejection.first_delivery == delivery {
+        if rejection.excerpt_sealed {
+            Some(" (the response is sealed)".to_owned())
+        } else {
+            format_excerpt("response", &rejection.excerpt, rejection.excerpt_cut)
+                .map(|response| format!(" ({response})"))
         }
+    } else {
+        let first = rejection.first_delivery.parse::<DeliveryId>().ok();
+        first.map(|first| format!("; the response is recorded with event {}", first.event))
     };
     format!(
         "an earlier batch of {} was rejected because of one event other than this one: {}{}",

@@ -205,7 +205,8 @@ mod tests {
     #[test]
     fn rejects_existing_or_foreign_file() {
         let dir = tempfile::tempdir().unwrap();
-        let (own, other) = (dir.path().join("own"), dir.path().join("other"));
+        let own = dir.path().join("own");
+        let other = dir.path().join("other");
         fs::write(&own, "mine").unwrap();
         let (target, _) = open(&other, "a").unwrap();
 

@@ -59,9 +59,10 @@ pub(super) async fn run(session: &Session, import: SvixArgs) -> Result<(), CliEr
         client: &session.client,
         source: SvixClient::new(&import.from, token.trim())?,
         planner: EndpointPlanner::new(&import.header_prefix)?,
-        deleted: match import.recreate_deleted {
-            true => DeletedObjectPolicy::Recreate,
-            false => DeletedObjectPolicy::Skip,
+        deleted: if import.recreate_deleted {
+            DeletedObjectPolicy::Recreate
+        } else {
+            DeletedObjectPolicy::Skip
         },
         dry_run: import.dry_run,
         report: ImportReport::default(),

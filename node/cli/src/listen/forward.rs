@@ -135,7 +135,8 @@ impl Forwarder {
     }
 
     async fn send_via_adapter(&self, event: &Event) -> SendResult {
-        let (details, now) = (EventDetails::default(), now());
+        let details = EventDetails::default();
+        let now = now();
         let id = event.event.parse().unwrap_or(EventId {
             partition: Partition::default(),
             seq: EventSeq::ZERO,
@@ -191,9 +192,10 @@ fn complete_url(url: &str) -> String {
     let (scheme, rest) = url.split_once("://").filter(is_scheme).unwrap_or(("http", url));
     let bare = rest.strip_prefix(':').unwrap_or(rest);
     let port = bare.split(['/', '?']).next().unwrap_or_default();
-    match !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit()) {
-        true => format!("{scheme}://localhost:{bare}"),
-        false => format!("{scheme}://{rest}"),
+    if !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit()) {
+        format!("{scheme}://localhost:{bare}")
+    } else {
+        format!("{scheme}://{rest}")
     }
 }
 

@@ -72,7 +72,8 @@ mod tests {
             .apply_to(NewEvent::default(), &TimeFormatter::new(true))
             .unwrap();
 
-        let (sent, happened) = (event.deliver_at.unwrap().seconds, event.time.unwrap().seconds);
+        let sent = event.deliver_at.unwrap().seconds;
+        let happened = event.time.unwrap().seconds;
         assert_eq!(sent - happened, 4 * 3600);
     }
 }

@@ -32,9 +32,10 @@ pub(crate) struct DeleteArgs {
 
 pub(super) async fn run(session: &Session, args: DeleteArgs) -> Result<(), CliError> {
     let tenant = args.tenant.as_str();
-    let action = match args.cascade {
-        true => format!("delete tenant {tenant} with everything in it"),
-        false => format!("delete tenant {tenant}"),
+    let action = if args.cascade {
+        format!("delete tenant {tenant} with everything in it")
+    } else {
+        format!("delete tenant {tenant}")
     };
     args.confirm.require(&action)?;
     let delete = |request_id| {

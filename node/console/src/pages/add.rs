@@ -47,7 +47,8 @@ pub(super) async fn handle(request: &ConsoleRequest, kind: &str) -> PageResult {
     let mut kind = request.call(api_request).await?.kind.unwrap_or_default();
     kind_fields::drop_unavailable(&mut kind, &kind_fields::JsonObject::new());
     let known_types = route::load_known_types(request).await?;
-    let (mut test, mut rejection) = (None, None);
+    let mut test = None;
+    let mut rejection = None;
     let (values, notice) = if request.is_post() {
         if request.params.has("try") {
             match draft_test::run(request, &kind, &known_types).await {

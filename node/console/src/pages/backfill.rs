@@ -39,7 +39,8 @@ struct BackfillPage<'a> {
 }
 
 pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
-    let (params, id) = (&request.params, request.params.get("destination"));
+    let params = &request.params;
+    let id = request.params.get("destination");
     let now = jiff::Timestamp::now().as_microsecond();
     let micros = |micros: i64| u64::try_from(micros).unwrap_or_default();
     let since_micros = micros(now - chart::range_minutes(params) * 60_000_000);

@@ -20,9 +20,10 @@ const VALUE_BYTES_MAX: usize = 200;
 pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
     let params = &request.params;
     // The portal hides the names of staff, so it must not let a visitor search for them either.
-    let (actor, search) = match request.is_portal() {
-        true => (String::new(), ""),
-        false => (params.get_trimmed("q"), "Changed by (exact name)"),
+    let (actor, search) = if request.is_portal() {
+        (String::new(), "")
+    } else {
+        (params.get_trimmed("q"), "Changed by (exact name)")
     };
     let api_request = ListChangesRequest {
         destination: params.get_trimmed("destination"),

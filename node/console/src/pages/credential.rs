@@ -36,11 +36,12 @@ pub(super) async fn rotate(request: &ConsoleRequest, id: &str) -> PageResult {
                  signing secret, for which a new value is generated."
         .to_owned();
     form.back = request.object_url("destinations", id);
-    match request.is_post() {
-        true => save(request, id, &kind).await.or_else(|rejection| {
+    if request.is_post() {
+        save(request, id, &kind).await.or_else(|rejection| {
             entered_secrets::redisplay_form(form, &kind, &request.params, &Params::default(), Some(rejection))
-        }),
-        false => form.into_page(&Params::default(), None),
+        })
+    } else {
+        form.into_page(&Params::default(), None)
     }
 }
 

@@ -44,7 +44,8 @@ struct DeadLettersPage<'a> {
 
 pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
     let params = &request.params;
-    let (destination, cause) = (params.get_trimmed("destination"), params.parse_cause()?);
+    let destination = params.get_trimmed("destination");
+    let cause = params.parse_cause()?;
     let mut counted = count_by_cause(request, &destination).await?;
     let names: BTreeMap<_, _> = counted
         .iter()

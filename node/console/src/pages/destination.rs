@@ -101,7 +101,8 @@ pub(super) async fn show(request: &ConsoleRequest, id: &str) -> PageResult {
 }
 
 pub(super) async fn handle_action(request: &ConsoleRequest, id: &str) -> PageResult {
-    let (destination, href) = (id.to_owned(), request.object_url("destinations", id));
+    let destination = id.to_owned();
+    let href = request.object_url("destinations", id);
     match request.params.get("action") {
         "pause" => {
             let response = request
@@ -158,10 +159,8 @@ async fn render(request: &ConsoleRequest, id: &str, test: Option<(StatusBadge, E
             ..window.stats_request()
         })
         .await?;
-    let (total, counts) = (
-        stats.total.unwrap_or_default(),
-        destination.counts.unwrap_or_default(),
-    );
+    let total = stats.total.unwrap_or_default();
+    let counts = destination.counts.unwrap_or_default();
     let list = |page, outcome| request.list_url(page, &[("destination", id), ("outcome", outcome)]);
     let metrics = HeadlineMetrics(vec![
         (

@@ -123,7 +123,8 @@ fn stored_form_values(current: &Destination, kind: &Kind) -> Params {
 
 async fn save(request: &ConsoleRequest, current: &Destination, kind: &Kind, stored: &Params) -> PageResult {
     let form = &request.params;
-    let (destination, version) = (current.destination.clone(), form.parse_number("version")?);
+    let destination = current.destination.clone();
+    let version = form.parse_number("version")?;
     if form.has("remove") {
         let response = request
             .call(DeleteDestinationRequest {

@@ -87,9 +87,10 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
     });
     let table = Table::new(COLUMNS, rows)
         .with_next_page(params, &found.next_page_token)
-        .with_empty_message(match params.has("q") || params.has("health") {
-            true => "No destinations match. Clear the filters to see all destinations.",
-            false => "No destinations yet. Add one to send events to a webhook, a queue or a database.",
+        .with_empty_message(if params.has("q") || params.has("health") {
+            "No destinations match. Clear the filters to see all destinations."
+        } else {
+            "No destinations yet. Add one to send events to a webhook, a queue or a database."
         });
     let filters = FilterForm::new(params, "Name, type or description").with_select(
         "health",

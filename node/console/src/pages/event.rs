@@ -144,12 +144,13 @@ pub(super) async fn retry_now(request: &ConsoleRequest, id: &str) -> PageResult 
 /// Checks that at least one delivery was started. If none was, returns an error that lists the reasons.
 fn check_any_started(request: &ConsoleRequest, id: &str, results: &[DeliveryResult]) -> Result<(), Status> {
     use pushrail_api::v1::delivery_result::Outcome as Delivery;
-    let private = match request.is_portal() {
-        true => "the payload is encrypted, so it cannot be sent again without your private key".to_owned(),
-        false => format!(
+    let private = if request.is_portal() {
+        "the payload is encrypted, so it cannot be sent again without your private key".to_owned()
+    } else {
+        format!(
             "the payload is sealed (encrypted), so you must replay it with `{}`",
             sent_request::decrypt_command("replay", &request.tenant, id)
-        ),
+        )
     };
     let mut reasons = Vec::new();
     for result in results {

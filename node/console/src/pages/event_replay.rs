@@ -37,9 +37,10 @@ pub(super) async fn build_forms(
         .iter()
         .flat_map(|item| &item.attempts)
         .any(|item| !item.transformed_by.is_empty());
-    let changes = match was_transformed && request.can_write() {
-        true => TransformChanges::load(request, "", event.accepted).await?,
-        false => TransformChanges::default(),
+    let changes = if was_transformed && request.can_write() {
+        TransformChanges::load(request, "", event.accepted).await?
+    } else {
+        TransformChanges::default()
     };
     let can_refilter = replay_choices::can_refilter(request);
     let form = |item: &ExplainedDelivery| {

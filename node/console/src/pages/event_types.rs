@@ -102,7 +102,8 @@ pub(super) async fn show(request: &ConsoleRequest, name: &str) -> PageResult {
     let mut destinations = destinations::load_first_page(request).await?.destinations;
     destinations.retain(|_| request.can_write());
     let parsed = |json: &str| pushrail_model::json::parse(json).ok();
-    let (example, schema) = (parsed(found.example()), parsed(found.schema()));
+    let example = parsed(found.example());
+    let schema = parsed(found.schema());
     let indented =
         |json: Option<&serde_json::Value>| json.map(|json| format!("{json:#}")).unwrap_or_default();
     let paragraphs = found

@@ -203,9 +203,10 @@ fn outcome_counts(job: &DeadLetterJob) -> Vec<(&'static str, String)> {
     let Some(counts) = job.outcome else {
         return Vec::new();
     };
-    let failed = match job.kind() == DeadLetterJobKind::Backfill {
-        true => "Failed",
-        false => "Failed again",
+    let failed = if job.kind() == DeadLetterJobKind::Backfill {
+        "Failed"
+    } else {
+        "Failed again"
     };
     let mut all = vec![
         ("Arrived", counts.delivered),

@@ -81,9 +81,10 @@ pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
 pub(super) async fn rows_fragment(request: &ConsoleRequest) -> PageResult {
     let found = load_attempts(request).await?;
     Ok(PageReply::Raw(
-        match rows_version(&found) == request.params.get("unless") {
-            true => StatusCode::NO_CONTENT.into_response(),
-            false => Html(build_rows(request, &found).await?.to_string()).into_response(),
+        if rows_version(&found) == request.params.get("unless") {
+            StatusCode::NO_CONTENT.into_response()
+        } else {
+            Html(build_rows(request, &found).await?.to_string()).into_response()
         },
     ))
 }
@@ -202,13 +203,14 @@ async fn build_rows(request: &ConsoleRequest, found: &ListAttemptsResponse) -> R
     let is_filtered = ["q", "outcome", "destination"]
         .iter()
         .any(|name| request.params.has(name));
-    let table = match is_filtered {
-        true => table.with_empty_message("No attempts match yet. Clear the filters to see all attempts."),
-        false => table
+    let table = if is_filtered {
+        table.with_empty_message("No attempts match yet. Clear the filters to see all attempts.")
+    } else {
+        table
             .with_empty_message(
                 "Deliveries appear here when a published event matches a destination's route.",
             )
-            .with_empty_command(events::example_publish_command(request)),
+            .with_empty_command(events::example_publish_command(request))
     };
     Ok(AttemptRows {
         version: rows_version(found),

@@ -53,12 +53,13 @@ pub(super) async fn edit(request: &ConsoleRequest) -> PageResult {
     }
     let kinds = request.call(ListKindsRequest {}).await?.kinds;
     let kinds: Vec<String> = kinds.into_iter().map(|kind| kind.kind).collect();
-    let rejection = match request.is_post() {
-        true => match save(request, &kinds).await {
+    let rejection = if request.is_post() {
+        match save(request, &kinds).await {
             Ok(token) => return page_layout::redirect_after_change("/console/portal", "saved", &token),
             Err(rejection) => Some(rejection),
-        },
-        false => None,
+        }
+    } else {
+        None
     };
     let found = request.call(GetPortalSettingsRequest::default()).await?;
     let settings = found.settings.unwrap_or_default();

@@ -52,13 +52,15 @@ pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
         return render(request, &destination).await;
     }
     let listed = destinations::load_first_page(request).await?;
-    let (is_complete, mut behind) = (listed.next_page_token.is_empty(), listed.destinations);
+    let is_complete = listed.next_page_token.is_empty();
+    let mut behind = listed.destinations;
     behind.retain(has_backlog);
     if is_complete && let [only] = behind.as_slice() {
         return render(request, only).await;
     }
     let rows = behind.iter().map(|item| {
-        let (id, counts) = (item.destination.as_str(), item.counts.unwrap_or_default());
+        let id = item.destination.as_str();
+        let counts = item.counts.unwrap_or_default();
         Row::new([
             Cell::link(id, request.list_url("recover", &[("destination", id)])),
             Cell::State(StatusBadge::for_destination(item)),
@@ -71,10 +73,11 @@ pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
     );
     ListPage {
         title: "Recover",
-        warning: match is_complete {
-            true => String::new(),
-            false => "Only the first 1,000 destinations were checked. To recover any other destination, open its page."
-                .to_owned(),
+        warning: if is_complete {
+            String::new()
+        } else {
+            "Only the first 1,000 destinations were checked. To recover any other destination, open its page."
+                .to_owned()
         },
         table,
         ..Default::default()
@@ -83,10 +86,8 @@ pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
 }
 
 async fn render(request: &ConsoleRequest, destination: &Destination) -> PageResult {
-    let (id, counts) = (
-        destination.destination.as_str(),
-        destination.counts.unwrap_or_default(),
-    );
+    let id = destination.destination.as_str();
+    let counts = destination.counts.unwrap_or_default();
     let list = |page| request.list_url(page, &[("destination", id)]);
     let is_paused = destination.state() == DestinationState::Paused;
     let is_disabled = destination.state() == DestinationState::Disabled;
@@ -147,7 +148,8 @@ pub(super) async fn start(request: &ConsoleRequest) -> PageResult {
 /// Recovers a destination with two jobs, because a cluster below data format 3 has no job that does both.
 async fn start_as_two_jobs(request: &ConsoleRequest) -> PageResult {
     let form = &request.params;
-    let (destination, request_id) = (form.get_trimmed("destination"), form.get_trimmed("request_id"));
+    let destination = form.get_trimmed("destination");
+    let request_id = form.get_trimmed("request_id");
     if form.has("resume") || form.has("enable") {
         let api_request = ResumeDestinationRequest {
             destination: destination.clone(),

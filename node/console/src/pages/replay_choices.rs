@@ -84,7 +84,8 @@ impl TransformChanges {
         destination: &str,
         since: Option<Timestamp>,
     ) -> Result<Self, Status> {
-        let (mut latest, mut page_token) = (BTreeMap::new(), String::new());
+        let mut latest = BTreeMap::new();
+        let mut page_token = String::new();
         for _ in 0..CHANGE_PAGES_MAX {
             let api_request = ListChangesRequest {
                 destination: destination.to_owned(),

@@ -23,7 +23,8 @@ const PATTERNS_SHOWN_MAX: usize = 6;
 
 /// Returns all routes to a destination.
 pub(super) async fn load(request: &ConsoleRequest, destination: &str) -> Result<Vec<Route>, Status> {
-    let (mut routes, mut page_token) = (Vec::new(), String::new());
+    let mut routes = Vec::new();
+    let mut page_token = String::new();
     loop {
         let api_request = ListRoutesRequest {
             destination: destination.to_owned(),
@@ -60,13 +61,15 @@ pub(super) fn collect_warnings(routes: &[Route]) -> Vec<String> {
 /// Lists the routes to a destination.
 pub(super) fn routes_table(request: &ConsoleRequest, routes: &[Route]) -> Table {
     let rows = routes.iter().map(|route| {
-        let name = match request.can_write() {
-            true => Cell::link(&route.route, request.object_url("routes", &route.route)),
-            false => Cell::text(&route.route),
+        let name = if request.can_write() {
+            Cell::link(&route.route, request.object_url("routes", &route.route))
+        } else {
+            Cell::text(&route.route)
         };
-        let state = match route.disabled {
-            true => BadgeStyle::Waiting.badge("Off"),
-            false => BadgeStyle::Delivered.badge("On"),
+        let state = if route.disabled {
+            BadgeStyle::Waiting.badge("Off")
+        } else {
+            BadgeStyle::Delivered.badge("On")
         };
         let patterns = match route.patterns.as_slice() {
             [only] if only == "**" => "** (all events)".to_owned(),
@@ -129,7 +132,8 @@ pub(super) async fn event_types_field(request: &ConsoleRequest, name: &str) -> R
 pub(super) async fn load_known_types(
     request: &ConsoleRequest,
 ) -> Result<Vec<pushrail_api::v1::EventType>, Status> {
-    let (mut known, mut page_token) = (Vec::new(), String::new());
+    let mut known = Vec::new();
+    let mut page_token = String::new();
     loop {
         let api_request = ListEventTypesRequest {
             brief: true,
@@ -220,8 +224,10 @@ async fn test_route(request: &ConsoleRequest, current: &Route) -> Result<String,
 /// Creates, updates or deletes the route. Returns the confirmation to show and the change's consistency token.
 async fn save(request: &ConsoleRequest, current: &Route) -> Result<(&'static str, String), Status> {
     let form = &request.params;
-    let (filter, request_id) = (form.get_trimmed("filter"), form.get_trimmed("request_id"));
-    let (route, version) = (current.route.clone(), form.parse_number("version")?);
+    let filter = form.get_trimmed("filter");
+    let request_id = form.get_trimmed("request_id");
+    let route = current.route.clone();
+    let version = form.parse_number("version")?;
     if !route.is_empty() && form.has("remove") {
         let api_request = DeleteRouteRequest {
             route,

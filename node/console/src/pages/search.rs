@@ -168,9 +168,10 @@ pub(super) fn empty_if_rejected<T: Default>(result: Result<T, Status>) -> Result
         Err(error) => error,
     };
     let is_unknown = failure::reason(&error).as_deref() == Some(reasons::DESTINATION_NOT_FOUND.name);
-    match is_unknown || error.code() == Code::InvalidArgument {
-        true => Ok((T::default(), display::to_sentence(error.message()))),
-        false => Err(error),
+    if is_unknown || error.code() == Code::InvalidArgument {
+        Ok((T::default(), display::to_sentence(error.message())))
+    } else {
+        Err(error)
     }
 }
 
@@ -178,7 +179,8 @@ pub(super) fn empty_if_rejected<T: Default>(result: Result<T, Status>) -> Result
 /// indexed searches.
 async fn search(request: &ConsoleRequest, params: &mut Params) -> Result<ListEventsResponse, Status> {
     let api_request = build_request(params)?;
-    let (started_at, mut found) = (Instant::now(), request.call(api_request.clone()).await?);
+    let started_at = Instant::now();
+    let mut found = request.call(api_request.clone()).await?;
     let remaining = |found: &ListEventsResponse| {
         PAGE_SIZE.saturating_sub(found.events.len().try_into().unwrap_or(PAGE_SIZE))
     };
@@ -213,7 +215,9 @@ async fn search(request: &ConsoleRequest, params: &mut Params) -> Result<ListEve
 /// relative time range is converted to a fixed start time. That time is stored in `params`, from which the link to the
 /// next page is built.
 fn build_request(params: &mut Params) -> Result<ListEventsRequest, Status> {
-    if let Some(range) = params.parse_duration("range")?.filter(|_| !params.has("start")) {
+    if let Some(range) = params.parse_duration("range")?
+        && !params.has("start")
+    {
         let range = Duration::try_from(range).unwrap_or_default();
         let now = Duration::try_from(jiff::Timestamp::now().as_duration()).unwrap_or_default();
         params.set("start", now.saturating_sub(range).as_micros());
@@ -228,7 +232,8 @@ fn build_request(params: &mut Params) -> Result<ListEventsRequest, Status> {
             "must be `delivered`, `waiting`, `failed` or `unrouted`",
         )
     })?;
-    let (since, until) = (parse_datetime(params, "since")?, parse_datetime(params, "until")?);
+    let since = parse_datetime(params, "since")?;
+    let until = parse_datetime(params, "until")?;
     if let (Some(since), Some(until)) = (&since, &until)
         && convert::moment_of(since) >= convert::moment_of(until)
     {

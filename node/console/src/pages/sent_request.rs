@@ -68,9 +68,10 @@ impl<'a> SentRequest<'a> {
             .body
             .as_ref()
             .map_or_else(String::clone, |body| display::format_body(body, body_bytes_max));
-        match head.is_empty() {
-            true => body,
-            false => format!("{head}\n{body}"),
+        if head.is_empty() {
+            body
+        } else {
+            format!("{head}\n{body}")
         }
     }
 }

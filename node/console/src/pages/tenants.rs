@@ -63,9 +63,10 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
     };
     ListPage {
         title: "Tenants",
-        warning: match is_id {
-            true => "No tenant or event has this ID.".to_owned(),
-            false => problem,
+        warning: if is_id {
+            "No tenant or event has this ID.".to_owned()
+        } else {
+            problem
         },
         filters: Some(FilterForm::new(
             &request.params,
@@ -82,9 +83,10 @@ fn tenant_row(tenant: &Tenant) -> Row {
     let labels = tenant.labels.iter().map(|(name, text)| format!("{name}={text}"));
     Row::new([
         Cell::link(&tenant.tenant, format!("{base}/live")),
-        Cell::Text(match tenant.deleting {
-            true => format!("{} (being deleted)", tenant.display_name),
-            false => tenant.display_name.clone(),
+        Cell::Text(if tenant.deleting {
+            format!("{} (being deleted)", tenant.display_name)
+        } else {
+            tenant.display_name.clone()
         }),
         Cell::text(&tenant.description),
         Cell::Text(labels.collect::<Vec<_>>().join(", ")),

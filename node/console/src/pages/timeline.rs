@@ -77,7 +77,9 @@ pub(super) fn build_entries(
             last.is_expanded = explanation.deliveries.len() <= EXPANDED_MAX;
         }
         later.extend(next_step_entry(delivery));
-        if let Some(last) = later.last_mut().filter(|_| form.is_some()) {
+        if let Some(last) = later.last_mut()
+            && form.is_some()
+        {
             last.replay = form;
         }
     }
@@ -224,24 +226,23 @@ fn format_response(event: &Event, attempt: &Attempt) -> String {
         .status
         .map(|status| status.to_string())
         .unwrap_or_default();
-    let text = match attempt.excerpt_sealed {
-        true => format!(
+    let text = if attempt.excerpt_sealed {
+        format!(
             "{status}\n\n{}",
             sent_request::encrypted_placeholder("explain", event)
-        ),
-        false => {
-            let status = if attempt.detail.contains(&status) {
-                ""
-            } else {
-                &status
-            };
-            let ellipsis = if attempt.excerpt_cut { "…" } else { "" };
-            format!(
-                "{status} {}\n\n{}{ellipsis}",
-                attempt.detail,
-                display::format_body(&attempt.excerpt, usize::MAX)
-            )
-        }
+        )
+    } else {
+        let status = if attempt.detail.contains(&status) {
+            ""
+        } else {
+            &status
+        };
+        let ellipsis = if attempt.excerpt_cut { "…" } else { "" };
+        format!(
+            "{status} {}\n\n{}{ellipsis}",
+            attempt.detail,
+            display::format_body(&attempt.excerpt, usize::MAX)
+        )
     };
     text.trim().to_owned()
 }

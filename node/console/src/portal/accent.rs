@@ -72,9 +72,10 @@ impl Color {
     /// Returns the text color for a button of this color: white if it has enough contrast, otherwise black. Black is
     /// readable wherever white is not.
     fn label_color(self) -> Self {
-        match self.contrast_ratio(WHITE) >= CONTRAST_MIN {
-            true => WHITE,
-            false => BLACK,
+        if self.contrast_ratio(WHITE) >= CONTRAST_MIN {
+            WHITE
+        } else {
+            BLACK
         }
     }
 
@@ -87,7 +88,8 @@ impl Color {
 
     /// Returns the contrast ratio as WCAG 2 defines it, from 1 to 21.
     fn contrast_ratio(self, other: Self) -> f64 {
-        let (own, other) = (self.luminance() + 0.05, other.luminance() + 0.05);
+        let own = self.luminance() + 0.05;
+        let other = other.luminance() + 0.05;
         own.max(other) / own.min(other)
     }
 

@@ -45,9 +45,10 @@ pub(crate) fn open_link(request: &mut ConsoleRequest) -> PageResult {
     let destination = request.header("sec-fetch-dest");
     let may_be_framed =
         destination == "iframe" || (destination.is_empty() && request.header("accept").contains("text/html"));
-    let next = match may_be_framed && !opened.origins.is_empty() {
-        true => build_url(&format!("{base}/enter"), &[("link", &token)]),
-        false => start_page_url(&base, &opened.link),
+    let next = if may_be_framed && !opened.origins.is_empty() {
+        build_url(&format!("{base}/enter"), &[("link", &token)])
+    } else {
+        start_page_url(&base, &opened.link)
     };
     request.ancestors.clone_from(&opened.origins);
     session::start_portal(request, &opened, &base, &next)
@@ -100,18 +101,20 @@ pub(crate) fn show_ended_with_sign_in(
     let name = request.portal.as_ref().map_or("", |portal| portal.name.as_str());
     let host = url::Url::parse(&link.return_url).ok();
     let host = host.and_then(|url| url.host_str().map(str::to_owned));
-    let title = match tokens.is_empty() && !sign_in.is_empty() {
-        true => "You are not signed in to this page",
-        false => "Your session has ended",
+    let title = if tokens.is_empty() && !sign_in.is_empty() {
+        "You are not signed in to this page"
+    } else {
+        "Your session has ended"
     };
     let page = SessionEndedPage {
         title,
         sign_in,
         product: if name.is_empty() { "the application" } else { name },
         return_url: &link.return_url,
-        site: match link.is_from_product && !name.is_empty() {
-            true => name.to_owned(),
-            false => host.unwrap_or_default(),
+        site: if link.is_from_product && !name.is_empty() {
+            name.to_owned()
+        } else {
+            host.unwrap_or_default()
         },
     };
     let page = PageReply::Page {

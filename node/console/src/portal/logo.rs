@@ -28,9 +28,10 @@ pub(crate) async fn serve_image(State(console): State<Console>, RawQuery(digest)
         Err(_) => return StatusCode::SERVICE_UNAVAILABLE.into_response(),
     };
     // A node that is behind may still have the previous image, which must not be cached under the new URL.
-    let cache = match digest.as_ref() == Some(&logo.digest) {
-        true => "max-age=31536000, immutable",
-        false => "no-store",
+    let cache = if digest.as_ref() == Some(&logo.digest) {
+        "max-age=31536000, immutable"
+    } else {
+        "no-store"
     };
     let headers = [
         (CONTENT_TYPE, logo.content_type.as_str()),

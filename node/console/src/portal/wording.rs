@@ -120,10 +120,11 @@ pub(crate) fn rewrite_error(request: &ConsoleRequest, error: &Status) -> Status 
     {
         // A change may have taken effect even though its request failed, and repeating a replay would send events
         // twice. So ask the visitor to check before retrying.
-        match request.is_post() {
-            true => "the service is temporarily unavailable. Before you try again, check whether your request took effect",
-            false => "the service is temporarily unavailable. Reload the page in a moment",
-        }
+        if request.is_post() {
+"the service is temporarily unavailable. Before you try again, check whether your request took effect"
+} else {
+"the service is temporarily unavailable. Reload the page in a moment"
+}
     } else if is_any(&[reasons::FORMAT_NEEDED]) {
         "this feature is not available yet"
     } else if is_any(&[reasons::TENANT_NOT_FOUND, reasons::TENANT_DELETING]) {

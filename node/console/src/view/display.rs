@@ -99,9 +99,10 @@ pub(crate) fn format_body(body: &[u8], bytes_max: usize) -> String {
     let mut text = String::new();
     for character in String::from_utf8_lossy(body.get(..bytes_max).unwrap_or(body)).chars() {
         let is_bidi_control = matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-        match is_bidi_control || (character.is_control() && !matches!(character, '\n' | '\r' | '\t')) {
-            true => text.extend(character.escape_default()),
-            false => text.push(character),
+        if is_bidi_control || (character.is_control() && !matches!(character, '\n' | '\r' | '\t')) {
+            text.extend(character.escape_default())
+        } else {
+            text.push(character)
         }
     }
     if body.len() > bytes_max {

@@ -113,9 +113,10 @@ impl Form {
         self.sections.retain(|section| !section.fields.is_empty());
         let mut invalid = Vec::new();
         for field in self.sections.iter_mut().flat_map(|section| &mut section.fields) {
-            field.value = match matches!(field.control, InputControl::Types(_)) {
-                true => type_picker::selected_patterns(values, &field.name).join(","),
-                false => values.get(&field.name).to_owned(),
+            field.value = if matches!(field.control, InputControl::Types(_)) {
+                type_picker::selected_patterns(values, &field.name).join(",")
+            } else {
+                values.get(&field.name).to_owned()
             };
             let own = violations
                 .iter()

@@ -35,9 +35,12 @@ fn collect_fields(root: &Value) -> BTreeMap<String, (String, String)> {
     let mut opened: Vec<&Value> = Vec::new();
     let mut waiting = VecDeque::from([(String::new(), root)]);
     for _ in 0..FIELDS_MAX {
-        let Some((prefix, schema)) = waiting.pop_front().filter(|_| found.len() < FIELDS_SOFT_MAX) else {
+        let Some((prefix, schema)) = waiting.pop_front() else {
             break;
         };
+        if found.len() >= FIELDS_SOFT_MAX {
+            break;
+        }
         for part in resolve_subschemas(root, schema) {
             // Expand each object only once, so that the fields of a recursive schema are not listed repeatedly.
             if opened.iter().any(|seen| std::ptr::eq(*seen, part)) {
@@ -71,7 +74,8 @@ fn collect_fields(root: &Value) -> BTreeMap<String, (String, String)> {
 
 /// Returns a schema together with those that it refers to or combines.
 fn resolve_subschemas<'a>(root: &'a Value, schema: &'a Value) -> Vec<&'a Value> {
-    let (mut parts, mut next) = (vec![schema], 0);
+    let mut parts = vec![schema];
+    let mut next = 0;
     while let Some(&part) = parts.get(next) {
         let pointer = part["$ref"]
             .as_str()

@@ -64,7 +64,8 @@ pub(crate) async fn read(
     reserve(declared)?;
     let started_at = Instant::now();
     // Most bodies arrive in one piece, which needs no copy.
-    let (mut single_chunk, mut joined) = (Bytes::new(), Vec::new());
+    let mut single_chunk = Bytes::new();
+    let mut joined = Vec::new();
     loop {
         let received = single_chunk.len() + joined.len();
         let time_allowance = Duration::from_secs((received / BYTES_PER_SECOND_MIN) as u64);

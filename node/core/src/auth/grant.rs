@@ -144,7 +144,8 @@ mod tests {
             ..grant.clone()
         }
         .sign(8);
-        let (claims, signature) = (wider.split_once('.').unwrap().0, token.split_once('.').unwrap().1);
+        let claims = wider.split_once('.').unwrap().0;
+        let signature = token.split_once('.').unwrap().1;
 
         assert_eq!(AccessGrant::decode_unverified(&token), Some(grant));
         assert!(is_signed_by(&token, 7) && !is_signed_by(&token, 8));

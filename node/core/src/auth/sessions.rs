@@ -205,9 +205,10 @@ impl AuthGuard {
     /// created it.
     fn verify_grant(&self, token: &str) -> Result<(AccessGrant, Caller), ApiError> {
         let (grant, issuer) = self.verify_signature(token)?;
-        match self.now_under_lease()?.0 < grant.expires_micros {
-            true => Ok((grant, issuer)),
-            false => Err(ApiError::KeyInvalid),
+        if self.now_under_lease()?.0 < grant.expires_micros {
+            Ok((grant, issuer))
+        } else {
+            Err(ApiError::KeyInvalid)
         }
     }
 

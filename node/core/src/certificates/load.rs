@@ -180,9 +180,10 @@ fn parse_certificates(
     let rejected = |reason: String| content_error(file, "certificates", reason);
     let found = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
     let found = found.map_err(|error| rejected(error.to_string()))?;
-    match found.is_empty() {
-        true => Err(rejected("no certificate found".to_owned())),
-        false => Ok(found),
+    if found.is_empty() {
+        Err(rejected("no certificate found".to_owned()))
+    } else {
+        Ok(found)
     }
 }
 

@@ -39,9 +39,10 @@ pub(super) fn reject_plaintext(request: &Parts, node: NodeId, port: ClientPort) 
     let host = request.headers.get(HOST).and_then(|host| host.to_str().ok());
     let host = request.uri.authority().map(|host| host.as_str()).or(host);
     let status = tls_required_status(host.unwrap_or("HOST:PORT"));
-    let (mut response, fitting) = match is_grpc(request) {
-        true => (status.into_http(), ClientPort::Grpc),
-        false => (http::status_to_response(&status), ClientPort::Http),
+    let (mut response, fitting) = if is_grpc(request) {
+        (status.into_http(), ClientPort::Grpc)
+    } else {
+        (http::status_to_response(&status), ClientPort::Http)
     };
     if port == fitting {
         response.headers_mut().insert(NODE_HEADER, node.0.into());

@@ -51,7 +51,8 @@ pub(super) fn verify_chain(
     host: Option<&str>,
 ) -> Result<(), TrustError> {
     let (leaf, intermediates) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
-    let (parsed, now) = (ParsedCertificate::try_from(leaf)?, UnixTime::now());
+    let parsed = ParsedCertificate::try_from(leaf)?;
+    let now = UnixTime::now();
     let algorithms = crypto_provider().signature_verification_algorithms.all;
     verify_server_cert_signed_by_trust_anchor(&parsed, roots, intermediates, now, algorithms)?;
     WebPkiClientVerifier::builder_with_provider(Arc::clone(roots), crypto_provider())

@@ -131,13 +131,14 @@ mod tests {
 
     impl ReloadableTls for NonEmptyFile {
         fn read(files: &[ConfiguredFile<'_>], contents: &[Vec<u8>]) -> Result<Self, CertificateError> {
-            match contents[0].is_empty() {
-                false => Ok(Self(contents[0].clone())),
-                true => Err(CertificateError::Pair {
+            if contents[0].is_empty() {
+                Err(CertificateError::Pair {
                     key: files[0].key,
                     path: files[0].path.to_owned(),
                     reason: String::new(),
-                }),
+                })
+            } else {
+                Ok(Self(contents[0].clone()))
             }
         }
 

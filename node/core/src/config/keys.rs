@@ -158,9 +158,10 @@ impl ConfigKeys {
                 // For an unknown key, report only that it is unknown. Its other errors would not help the user.
                 self.problems.retain(|problem| problem.key() != Some(key));
                 self.problems.push(ConfigProblem::Unknown {
-                    key: match mask::is_key(key) {
-                        true => key.clone(),
-                        false => mask::MASK.to_owned(),
+                    key: if mask::is_key(key) {
+                        key.clone()
+                    } else {
+                        mask::MASK.to_owned()
                     },
                     source: source.clone(),
                     names: names.clone(),
@@ -211,9 +212,12 @@ impl ConfigKeys {
 
 /// Escapes control characters, such as a stray line end.
 fn escape_control_chars(text: &str) -> String {
-    let escape = |character: char| match character.is_control() {
-        true => character.escape_default().to_string(),
-        false => character.to_string(),
+    let escape = |character: char| {
+        if character.is_control() {
+            character.escape_default().to_string()
+        } else {
+            character.to_string()
+        }
     };
     text.chars().map(escape).collect()
 }

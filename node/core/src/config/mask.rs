@@ -12,9 +12,10 @@ const RANDOM_LENGTH_MIN: usize = 24;
 
 /// Returns a configuration value with its secrets masked.
 pub(super) fn redact(key: &str, value: &str) -> String {
-    match !value.is_empty() && is_secret(key) {
-        true => MASK.to_owned(),
-        false => strip_url_credentials(value),
+    if !value.is_empty() && is_secret(key) {
+        MASK.to_owned()
+    } else {
+        strip_url_credentials(value)
     }
 }
 
@@ -23,9 +24,10 @@ pub(super) fn redact(key: &str, value: &str) -> String {
 pub(super) fn redact_rejected_value(key: &str, value: &str) -> String {
     let misplaced = is_file_key(key) && !value.is_empty() && !is_path(value);
     let password = last_word(key) == "proxy" && ends_in_password(value);
-    match misplaced || password || looks_random(value) {
-        true => MASK.to_owned(),
-        false => redact(key, value),
+    if misplaced || password || looks_random(value) {
+        MASK.to_owned()
+    } else {
+        redact(key, value)
     }
 }
 

@@ -186,7 +186,8 @@ pub fn path_or_empty() -> ValueRule<Option<PathBuf>> {
 
 /// A duration within limits.
 pub fn duration_in_range(min: &'static str, max: &'static str) -> ValueRule<Duration> {
-    let (low, high) = (parse_duration(min), parse_duration(max));
+    let low = parse_duration(min);
+    let high = parse_duration(max);
     new_rule(
         format!("a duration from {min} to {max}, with a unit (us, ms, s, m, h or d)"),
         move |text| parse_duration(text).filter(|value| Some(*value) >= low && Some(*value) <= high),

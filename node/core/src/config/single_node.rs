@@ -75,7 +75,9 @@ fn unset_missing_files(keys: &mut ConfigKeys, directory: &Path) {
             set_key(keys, key, "");
         }
         // Without certificates, anyone who could reach the peer port would control the node.
-        if let Some(peer) = parse_address(keys, "peer_listen").filter(|_| keys.is_from_file("peer_listen")) {
+        if let Some(peer) = parse_address(keys, "peer_listen")
+            && keys.is_from_file("peer_listen")
+        {
             let local = SocketAddr::from((Ipv4Addr::LOCALHOST, peer.port()));
             set_key(keys, "peer_listen", &local.to_string());
         }

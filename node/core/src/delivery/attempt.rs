@@ -137,7 +137,9 @@ pub(crate) async fn run_attempts(
     // Order: check the lease and take the start time before dropping the guard. Once the guard is gone, this node may
     // report a newer fence, which promises that no more attempts will start from the state that this attempt uses.
     drop(fence_guard);
-    let (mut sent, mut unsent, mut behind) = (Vec::new(), Vec::new(), Vec::new());
+    let mut sent = Vec::new();
+    let mut unsent = Vec::new();
+    let mut behind = Vec::new();
     let mut stopped = HashSet::new();
     for (due, outgoing) in job.due.iter().zip(prepared) {
         let group = due.delivery.order_group;
@@ -314,7 +316,8 @@ async fn should_split_on_unknown_code(
     reply: &SendResult,
     batch: &SentBatch<'_>,
 ) -> bool {
-    let (mut failed, mut is_final) = (Vec::new(), false);
+    let mut failed = Vec::new();
+    let mut is_final = false;
     for (index, due) in batch.sent.iter().copied().enumerate() {
         let reply = reply.for_event(index);
         let outcome = classify_reply(job, &reply);
@@ -493,7 +496,8 @@ async fn current_destination(
     due: &DueDelivery,
 ) -> Option<Destination> {
     let view = context.replica.view();
-    let (queue, seq) = (job.queue, due.event.id.seq);
+    let queue = job.queue;
+    let seq = due.event.id.seq;
     let found = tokio::task::spawn_blocking(move || query::due::load_for_dispatch(&view, queue, seq)).await;
     // If the read fails, return `None`, so that the caller keeps its original verdict.
     found.ok()?.ok()?.map(|due| due.destination)

@@ -52,7 +52,8 @@ impl<'a> SentBatch<'a> {
         is_repeated: bool,
         classify: impl Fn(&SendResult) -> Outcome,
     ) -> SplitReply<'a> {
-        let (mut attributed, mut others) = (Vec::new(), Vec::new());
+        let mut attributed = Vec::new();
+        let mut others = Vec::new();
         for (index, due) in self.sent.iter().enumerate() {
             let own_reply = reply.for_event(index);
             match classify(&own_reply) {
@@ -67,9 +68,10 @@ impl<'a> SentBatch<'a> {
             }
         }
         // If the reply identifies the rejected event, there is no need to search for it with smaller batches.
-        let batch_max = match attributed.is_empty() {
-            true => reduced_batch_size(self.sent.len()),
-            false => others.len(),
+        let batch_max = if attributed.is_empty() {
+            reduced_batch_size(self.sent.len())
+        } else {
+            others.len()
         };
         let first_attributed = attributed.first().map(|(due, _)| *due);
         let first = first_attributed.or(others.first().map(|(due, ..)| *due));

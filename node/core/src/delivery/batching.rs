@@ -238,7 +238,8 @@ impl BatchCollector<'_> {
     /// deadline earlier.
     fn account_for_event(&self, partial_batch: &mut PartialBatch, due: &DueDelivery) {
         partial_batch.bytes = partial_batch.bytes.saturating_add(payload_bytes(due));
-        let (accepted, details) = (due.event.accepted, &due.event.new.details);
+        let accepted = due.event.accepted;
+        let details = &due.event.new.details;
         // A delivery with an ordering key becomes due only after its predecessor. Its wait for a batch is nevertheless
         // measured from when the event was accepted, or from its `deliver_at`.
         if due.delivery.order_group.is_some() {

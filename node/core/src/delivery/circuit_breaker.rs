@@ -128,12 +128,13 @@ impl CircuitBreakers {
 
     /// Returns the earliest time at which anything may be sent to a destination.
     pub(crate) fn next_allowed_at(&self, queue: QueueKey) -> Timestamp {
-        self.0
-            .get(&queue)
-            .map_or(Timestamp::ZERO, |breaker| match breaker.probes > 0 {
-                true => breaker.rate_allows_at.max(breaker.next_probe_at),
-                false => breaker.rate_allows_at,
-            })
+        self.0.get(&queue).map_or(Timestamp::ZERO, |breaker| {
+            if breaker.probes > 0 {
+                breaker.rate_allows_at.max(breaker.next_probe_at)
+            } else {
+                breaker.rate_allows_at
+            }
+        })
     }
 
     /// Forgets the destinations of a shard.
@@ -163,7 +164,8 @@ mod tests {
 
     #[test]
     fn rate_limit_holds_on_average() {
-        let (mut breakers, now) = (CircuitBreakers::default(), Timestamp(1_000_000));
+        let mut breakers = CircuitBreakers::default();
+        let now = Timestamp(1_000_000);
         let limits = PacingLimits { rate: 10, ..LIMITS };
 
         breakers.record_sent(queue_key(), 1, limits, now);
@@ -186,7 +188,8 @@ mod tests {
 
     #[test]
     fn probes_failing_destination_until_success() {
-        let (mut breakers, mut now) = (CircuitBreakers::default(), Timestamp(1_000_000));
+        let mut breakers = CircuitBreakers::default();
+        let mut now = Timestamp(1_000_000);
         let fail_once = |breakers: &mut CircuitBreakers, now: Timestamp| {
             breakers.record_sent(queue_key(), 1, LIMITS, now);
             breakers.record_result(queue_key(), ExchangeResult::Failed, now);

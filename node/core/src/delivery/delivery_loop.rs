@@ -235,10 +235,8 @@ impl DeliveryLoop {
             self.shutdown
                 .is_some_and(|shutdown| Instant::now() >= deadline(shutdown))
         };
-        let (drops_shards, quiet) = (
-            reached(|shutdown| shutdown.drop_shards_at),
-            reached(|shutdown| shutdown.no_starts_at),
-        );
+        let drops_shards = reached(|shutdown| shutdown.drop_shards_at);
+        let quiet = reached(|shutdown| shutdown.no_starts_at);
         self.owned.serve_leaving(&mut self.queue, now, quiet);
         let launcher = &self.launcher;
         let context = (&launcher.attempts, &launcher.context.replica, &launcher.messages);
@@ -329,7 +327,8 @@ impl DeliveryLoop {
                 let Some(batch) = collector.collect(row, *due)? else {
                     return Ok(());
                 };
-                let (slots, due) = (batch.slot_count(), batch.due);
+                let slots = batch.slot_count();
+                let due = batch.due;
                 let spec = due.first().map(|due| &due.destination.spec);
                 // The retry window keeps running while a destination fails. A delivery whose window has ended is
                 // dead-lettered without being sent, so it is exempt from the limits on requests to a failing
@@ -342,7 +341,9 @@ impl DeliveryLoop {
                     }
                     Some(_) | None => 1,
                 };
-                if let Some(spec) = spec.filter(|_| !retry_window_expired) {
+                if let Some(spec) = spec
+                    && !retry_window_expired
+                {
                     self.queue.record_sent(queue, due.len(), pace_limits(spec), now);
                 }
                 self.queue

@@ -48,12 +48,10 @@ impl FenceGuard {
     /// Lets the fence advance while a slow operation runs. Afterwards, the caller must check on a new view that the
     /// attempt may still start.
     pub(crate) async fn release_during<T>(self, slow: impl Future<Output = T>) -> (Self, T) {
-        let (tracker, index) = (
-            FenceTracker {
-                pending: Arc::clone(&self.pending),
-            },
-            self.index,
-        );
+        let tracker = FenceTracker {
+            pending: Arc::clone(&self.pending),
+        };
+        let index = self.index;
         drop(self);
         let result = slow.await;
         (tracker.acquire_guard(index), result)
@@ -84,11 +82,9 @@ mod tests {
     #[test]
     fn fence_waits_for_unstarted_attempts() {
         let tracker = FenceTracker::default();
-        let (first, second, same) = (
-            tracker.acquire_guard(LogIndex(5)),
-            tracker.acquire_guard(LogIndex(7)),
-            tracker.acquire_guard(LogIndex(7)),
-        );
+        let first = tracker.acquire_guard(LogIndex(5));
+        let second = tracker.acquire_guard(LogIndex(7));
+        let same = tracker.acquire_guard(LogIndex(7));
 
         assert_eq!(tracker.current_fence(LogIndex(9)), LogIndex(5));
         drop(first);

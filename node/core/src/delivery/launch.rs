@@ -111,9 +111,10 @@ fn classify_exchange(attempts: &[Attempt]) -> ExchangeResult {
         None => ExchangeResult::Unknown,
         Some(_) => {
             let is_transient = |failure: &Failure| failure.class == FailureClass::Transient;
-            match sent.all(|failure| failure.is_some_and(is_transient)) {
-                true => ExchangeResult::Failed,
-                false => ExchangeResult::Succeeded,
+            if sent.all(|failure| failure.is_some_and(is_transient)) {
+                ExchangeResult::Failed
+            } else {
+                ExchangeResult::Succeeded
             }
         }
     }

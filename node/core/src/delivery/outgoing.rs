@@ -90,16 +90,20 @@ pub(super) async fn prepare_batch<'a>(
     for (index, reason) in withheld {
         prepared[index] = Err(reason);
     }
-    let (mut indexes, mut events) = (Vec::new(), Vec::new());
+    let mut indexes = Vec::new();
+    let mut events = Vec::new();
     for (index, (due, outgoing)) in batch.iter().zip(&prepared).enumerate() {
         if let (true, Ok(outgoing)) = (needs_transform(due), outgoing) {
             indexes.push((index, outgoing.sealing));
             events.push(transform::to_script_event(&due.event, outgoing.body.clone()));
         }
     }
-    let Some(first) = batch.first().filter(|_| !events.is_empty()) else {
+    let Some(first) = batch.first() else {
         return prepared;
     };
+    if events.is_empty() {
+        return prepared;
+    }
     let spec = &first.destination.spec;
     let outputs = transform::run(scripts, tenant, spec, events).await;
     for ((index, sealing), output) in indexes.into_iter().zip(outputs) {

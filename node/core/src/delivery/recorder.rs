@@ -96,7 +96,8 @@ async fn run(
     mut inbox: UnboundedReceiver<RecorderInput>,
 ) {
     let mut pending = PendingAttempts::default();
-    let (mut proposing, mut applying) = (JoinSet::new(), JoinSet::new());
+    let mut proposing = JoinSet::new();
+    let mut applying = JoinSet::new();
     let mut is_open = true;
     loop {
         while let Some((attempts, urgency)) = pending.next_proposal(Instant::now()) {

@@ -37,7 +37,9 @@ pub(super) async fn find_withheld(
 ) -> Vec<(usize, WithholdReason)> {
     let view = replica.view();
     let routes = tokio::task::spawn_blocking(move || destination_routes(&view, queue)).await;
-    let (mut withheld, mut indexes, mut events) = (Vec::new(), Vec::new(), Vec::new());
+    let mut withheld = Vec::new();
+    let mut indexes = Vec::new();
+    let mut events = Vec::new();
     for (index, due) in batch.iter().enumerate().filter(|(_, due)| is_needed(due)) {
         let Ok(Ok(routes)) = &routes else {
             withheld.push((

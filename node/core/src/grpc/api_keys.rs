@@ -143,7 +143,8 @@ impl ApiKeysService {
     async fn list_denied_page(&self, request: ListDeniedRequest) -> Result<ListDeniedResponse, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let page_request = PageRequest::parse(request.page_size, &request.page_token, &["denied requests"])?;
-        let (rows, after) = (page_request.rows, page_request.after.clone());
+        let rows = page_request.rows;
+        let after = page_request.after.clone();
         let queried = self
             .operations
             .query(freshness, move |view| {

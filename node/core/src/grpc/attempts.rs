@@ -36,13 +36,12 @@ service!(
 #[tonic::async_trait]
 impl attempts_server::Attempts for AttemptsService {
     async fn list(&self, request: Request<ListAttemptsRequest>) -> RpcResult<ListAttemptsResponse> {
-        let listed = match request.get_ref().by_record {
-            true => {
-                let wait = recorded::parse_wait(request.get_ref()).map_err(status::from_read_error)?;
-                let until = deadline::deadline_within(&request, wait);
-                recorded::list(&self.operations, request.get_ref(), until).await
-            }
-            false => self.list_page(request.into_inner()).await,
+        let listed = if request.get_ref().by_record {
+            let wait = recorded::parse_wait(request.get_ref()).map_err(status::from_read_error)?;
+            let until = deadline::deadline_within(&request, wait);
+            recorded::list(&self.operations, request.get_ref(), until).await
+        } else {
+            self.list_page(request.into_inner()).await
         };
         read_response(listed)
     }
@@ -77,7 +76,8 @@ impl AttemptsService {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let filter = AttemptsQuery::from_request(&request)?;
         let page_request = parse_page_request(&request)?;
-        let (rows, after) = (page_request.rows, page_request.after.clone());
+        let rows = page_request.rows;
+        let after = page_request.after.clone();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             filter.find_page(view, tenant, rows, after.as_deref())
         };

@@ -84,12 +84,14 @@ impl ChangesService {
             &format!("{direction:?}"),
         ];
         let page_request = PageRequest::parse(request.page_size, &request.page_token, &filter)?;
-        let (rows, after) = (page_request.rows, page_request.after.clone());
+        let rows = page_request.rows;
+        let after = page_request.after.clone();
         let records = request.records;
         let to_message = move |id: ChangeId, change: &Change, hash_key| v1::Change {
-            record: match records {
-                true => change_record::to_json(id, change),
-                false => String::new(),
+            record: if records {
+                change_record::to_json(id, change)
+            } else {
+                String::new()
             },
             ..change_to_proto(id, change, hash_key)
         };
@@ -99,7 +101,8 @@ impl ChangesService {
                 (can_view_cluster || change.details.tenant != TenantId::none())
                     && matches_filter(&request, change)
             };
-            let (mut count, mut bytes) = (0, 0);
+            let mut count = 0;
+            let mut bytes = 0;
             let full = |change: &Change| {
                 count += 1;
                 bytes += to_message(ChangeId(EventSeq::ZERO), change, hash_key).encoded_len();
@@ -334,7 +337,8 @@ mod tests {
     #[test]
     fn hides_removal_of_earlier_same_name_tenant() {
         let mut state = TestState::new();
-        let (acme, actor) = (state.tenant().id, Some(Actor::default()));
+        let acme = state.tenant().id;
+        let actor = Some(Actor::default());
         state.apply_command(Command::RemoveDestination(RemoveDestination {
             tenant: acme.clone(),
             id: "hook".parse().unwrap(),

@@ -181,9 +181,10 @@ impl ClusterService {
             disk_reserve_reached: replica.disk_reserve_reached(),
             locked_destinations: keyring.locked_destinations(),
             locked_signing_keys: locked_signing_keys.sum(),
-            keyless_destinations_without_issuer: match issuer.is_enabled() {
-                true => 0,
-                false => self.operations.keyless_without_issuer().get(),
+            keyless_destinations_without_issuer: if issuer.is_enabled() {
+                0
+            } else {
+                self.operations.keyless_without_issuer().get()
             },
         };
         let leader_view = if local_status.initialised {

@@ -105,7 +105,8 @@ impl DeliveriesService {
             until,
         };
         let page_request = parse_page_request(&request)?;
-        let (rows, after) = (page_request.rows, page_request.after.clone());
+        let rows = page_request.rows;
+        let after = page_request.after.clone();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             let mut filter = filter.clone();
             if let Some(id) = &destination {

@@ -20,7 +20,8 @@ pub(super) async fn send_test_event(
     operations: &ApiOperations,
     request: Request<TestDestinationRequest>,
 ) -> Result<TestDestinationResponse, ApiError> {
-    let (sender, request) = (test_sender(&request), request.into_inner());
+    let sender = test_sender(&request);
+    let request = request.into_inner();
     let tenant = parse::id("tenant", &request.tenant)?;
     let destination = parse::id("destination", &request.destination)?;
     let freshness = match request.consistency {
@@ -32,9 +33,10 @@ pub(super) async fn send_test_event(
         "" => None,
         event_type => Some(parse::id("event_type", event_type)?),
     };
-    let example = match request.example {
-        true => Some(operations.example_payload(freshness, event_type.as_ref()).await?),
-        false => None,
+    let example = if request.example {
+        Some(operations.example_payload(freshness, event_type.as_ref()).await?)
+    } else {
+        None
     };
     let result = operations
         .test_destination(
@@ -54,7 +56,8 @@ pub(super) async fn send_test_event_to_draft(
     operations: &ApiOperations,
     request: Request<TestDraftRequest>,
 ) -> Result<TestDraftResponse, ApiError> {
-    let (sender, request) = (test_sender(&request), request.into_inner());
+    let sender = test_sender(&request);
+    let request = request.into_inner();
     let result = operations.test_draft(request, sender).await?;
     Ok(TestDraftResponse {
         result: Some(result_to_proto(operations.replica().node(), result)),

@@ -158,7 +158,8 @@ impl EventTypePageQuery {
             known.extend(recent.map(|name| (name, RegisteredType::default())));
         }
         known.extend(event_types::list_all(view)?);
-        let (mut rows, mut bytes) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut bytes = 0;
         for (name, registered) in known
             .into_iter()
             .filter(|(name, _)| name.as_str() > self.after.as_str())
@@ -166,9 +167,10 @@ impl EventTypePageQuery {
             if rows.len() >= self.rows || bytes >= PAGE_BYTES_TARGET {
                 return Ok((rows, true));
             }
-            let documents = match self.is_brief || registered.version == 0 {
-                true => TypeDocuments::default(),
-                false => event_types::documents(view, &name)?,
+            let documents = if self.is_brief || registered.version == 0 {
+                TypeDocuments::default()
+            } else {
+                event_types::documents(view, &name)?
             };
             bytes += 512 + registered.description.len() + documents.schema.len() + documents.example.len();
             rows.push(event_type_to_proto(name.to_string(), registered, documents));

@@ -102,9 +102,12 @@ impl EventsService {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let named = (request.tenant.as_str(), request.event.as_str());
         let (tenant, id) = self.resolve_event(named, own_tenant, freshness).await?;
-        let query = move |view: &dyn StoreReader, tenant: &Tenant| match may_belong_to_tenant(tenant, id) {
-            true => event::event(view, tenant.number, id),
-            false => Ok(None),
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| {
+            if may_belong_to_tenant(tenant, id) {
+                event::event(view, tenant.number, id)
+            } else {
+                Ok(None)
+            }
         };
         let queried = self.operations.query_tenant(freshness, &tenant, query).await?;
         let found = queried.value.ok_or_else(|| not_found_error(id))?;

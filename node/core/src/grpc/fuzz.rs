@@ -42,8 +42,10 @@ fn list_all(
     tenant_key: (Partition, TenantNo),
     from: Option<&[u8]>,
 ) -> (usize, Vec<Vec<u8>>) {
-    let (read, budget) = (&state.store, || PageBudget { rows: 1, reads: 100 });
-    let (mut rows, mut positions) = (0, Vec::new());
+    let read = &state.store;
+    let budget = || PageBudget { rows: 1, reads: 100 };
+    let mut rows = 0;
+    let mut positions = Vec::new();
     macro_rules! add {
         ($page:expr) => {
             let page = $page.unwrap();
@@ -51,7 +53,8 @@ fn list_all(
             positions.extend(page.next);
         };
     }
-    let (since, until) = (Timestamp::ZERO, Timestamp::MAX);
+    let since = Timestamp::ZERO;
+    let until = Timestamp::MAX;
     for destination in [None, Some(DestinationNo(1))] {
         let deliveries_filter = deliveries::DeliveryFilter {
             destination,

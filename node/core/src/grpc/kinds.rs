@@ -101,7 +101,8 @@ impl KindsService {
                 .await
             {
                 Ok(found) => {
-                    let (issuer, subject) = (found.issuer.as_str(), found.subject.as_str());
+                    let issuer = found.issuer.as_str();
+                    let subject = found.subject.as_str();
                     return setup_steps(request, Some(FederatedPrincipal { issuer, subject }));
                 }
                 Err(ApiError::NotFound { .. }) => {}

@@ -1,5 +1,5 @@
 //! Changes the members of a running cluster. A request is validated against the leader's view of the members and then
-//! proposed. A background task on the leader, the steward, then carries out the change.
+//! proposed. A background task on the leader, the reconciler, then carries out the change.
 
 use std::collections::{BTreeMap, BTreeSet};
 

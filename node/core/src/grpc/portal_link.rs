@@ -145,9 +145,10 @@ fn validate_return_url(text: &str) -> Result<String, String> {
     let reason = "must be an http or https URL without a user name, such as https://app.example.com/webhooks";
     // Escape backslashes here, because they would take two bytes each in the token's JSON.
     let url = url.ok_or(reason)?.as_str().replace('\\', "%5C");
-    match url.len() <= RETURN_URL_BYTES_MAX {
-        true => Ok(url),
-        false => Err(too_long_message(&url, RETURN_URL_BYTES_MAX)),
+    if url.len() <= RETURN_URL_BYTES_MAX {
+        Ok(url)
+    } else {
+        Err(too_long_message(&url, RETURN_URL_BYTES_MAX))
     }
 }
 

@@ -161,7 +161,9 @@ fn build_webhook_request(
         ..RequestHead::default()
     };
     let is_changed = sent.url_changed || sent.method_changed || (sent.headers_changed && event.is_some());
-    if let Some(Err(gap)) = transformed.filter(|_| is_changed) {
+    if let Some(Err(gap)) = transformed
+        && is_changed
+    {
         head.set_gap(*gap);
         if sent.url_changed {
             head.url.clear();

@@ -220,9 +220,10 @@ impl StatsQuery {
             ));
             let sum = sum.or_default();
             *sum = sum.merge(minute.counts);
-            match minutes >= MINUTES_MAX {
-                true => ControlFlow::Break(()),
-                false => ControlFlow::Continue(()),
+            if minutes >= MINUTES_MAX {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
             }
         })?;
         if minutes >= MINUTES_MAX {

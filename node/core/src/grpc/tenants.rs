@@ -112,9 +112,10 @@ impl TenantsService {
         };
         let rows = page_request.rows;
         // Limit the number of tenants that are read. If few of them match the filter, the page ends early.
-        let reads = match labels.is_empty() {
-            true => rows + 1,
-            false => limits::LIST_READS_MAX.max(rows + 1),
+        let reads = if labels.is_empty() {
+            rows + 1
+        } else {
+            limits::LIST_READS_MAX.max(rows + 1)
         };
         let queried = self
             .operations

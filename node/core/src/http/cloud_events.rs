@@ -75,12 +75,11 @@ pub(super) fn from_binary_mode(
         content_type
     };
     let encoding = context.get(ENCODING).map(String::as_str);
-    let body = match is_base64_encoded(context.get(VERSION).map(String::as_str), encoding)? {
-        true => {
-            context.remove(ENCODING);
-            decode_base64("body", Some(&body))?
-        }
-        false => body,
+    let body = if is_base64_encoded(context.get(VERSION).map(String::as_str), encoding)? {
+        context.remove(ENCODING);
+        decode_base64("body", Some(&body))?
+    } else {
+        body
     };
     from_attributes(context, content_type.to_owned(), body)
 }
@@ -126,7 +125,8 @@ fn from_attributes(
         let value = context.remove(name);
         value.ok_or_else(|| HttpProblem::invalid_field(name, "required in a CloudEvent"))
     };
-    let (id, event_type) = (part("id")?, part("type")?);
+    let id = part("id")?;
+    let event_type = part("type")?;
     let time = context
         .remove("time")
         .map(|time| parse_timestamp("time", &time))

@@ -107,7 +107,8 @@ mod tests {
 
     #[tokio::test]
     async fn compresses_only_when_worthwhile() {
-        let (large, medium) = ("[1,2,3]".repeat(20_000), "[1,2,3]".repeat(300));
+        let large = "[1,2,3]".repeat(20_000);
+        let medium = "[1,2,3]".repeat(300);
         for (text, accepts, is_compressed) in [
             (large.as_str(), true, true),
             (&large, false, false),
@@ -126,9 +127,10 @@ mod tests {
                 if is_compressed { "W/\"7\"" } else { "\"7\"" }
             );
             let mut plain = String::new();
-            match is_compressed {
-                true => drop(GzDecoder::new(&body[..]).read_to_string(&mut plain).unwrap()),
-                false => plain.push_str(std::str::from_utf8(&body).unwrap()),
+            if is_compressed {
+                drop(GzDecoder::new(&body[..]).read_to_string(&mut plain).unwrap())
+            } else {
+                plain.push_str(std::str::from_utf8(&body).unwrap())
             }
             assert_eq!(plain, text);
         }

@@ -84,10 +84,8 @@ impl HttpProblem {
 
     /// Creates the error for an invalid field. An empty name refers to the whole request.
     pub(super) fn invalid_field(field: &str, reason: &str) -> Self {
-        let (field, reason) = (
-            truncate_middle(field, FIELD_BYTES_MAX),
-            truncate_middle(reason, TEXT_BYTES_MAX),
-        );
+        let field = truncate_middle(field, FIELD_BYTES_MAX);
+        let reason = truncate_middle(reason, TEXT_BYTES_MAX);
         let detail = match field.as_str() {
             "" => reason.clone(),
             field => format!("{field}: {reason}"),

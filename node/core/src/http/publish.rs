@@ -45,9 +45,10 @@ pub(super) fn match_path(path: &str) -> Option<(PublishFormat, String)> {
 
 /// Returns the gRPC method that a request of this form calls.
 pub(super) fn grpc_method(form: PublishFormat, parts: &Parts) -> &'static str {
-    match form == PublishFormat::Lines || media_type(parts) == CLOUD_EVENTS {
-        true => "/pushrail.v1.Publisher/PublishBatch",
-        false => "/pushrail.v1.Publisher/Publish",
+    if form == PublishFormat::Lines || media_type(parts) == CLOUD_EVENTS {
+        "/pushrail.v1.Publisher/PublishBatch"
+    } else {
+        "/pushrail.v1.Publisher/Publish"
     }
 }
 
@@ -171,12 +172,14 @@ pub(super) fn event_from_raw_body(
     }
     // Treat the content type of HTML forms as if no content type was sent, because `curl -d` sends that type by default
     // for every body.
-    let is_unsaid = matches!(media, "" | FORM);
+    let is_unspecified = matches!(media, "" | FORM);
     let is_json = || serde_json::from_slice::<&RawValue>(&body).is_ok();
-    event.content_type = match is_unsaid {
-        true if is_json() => JSON.to_owned(),
-        true if media.is_empty() => "application/octet-stream".to_owned(),
-        _ => content_type.to_owned(),
+    event.content_type = if is_unspecified && is_json() {
+        JSON.to_owned()
+    } else if is_unspecified && media.is_empty() {
+        "application/octet-stream".to_owned()
+    } else {
+        content_type.to_owned()
     };
     event.payload = body;
     Ok(event)

@@ -23,7 +23,8 @@ impl fmt::Debug for ApiKeySecret {
 impl ApiKeySecret {
     /// Generates a new secret.
     pub(crate) fn generate(id: &ApiKeyId) -> Self {
-        let (high, low) = (rand::random::<u128>(), rand::random::<u64>());
+        let high = rand::random::<u128>();
+        let low = rand::random::<u64>();
         Self {
             id: id.clone(),
             text: format!("{PREFIX}{id}_{high:032x}{low:016x}"),
@@ -81,7 +82,8 @@ mod tests {
     fn secret_has_key_id_and_unique_hash() {
         for id in ["backend", "shop_eu.1", "_"] {
             let id: ApiKeyId = id.parse().unwrap();
-            let (first, other) = (ApiKeySecret::generate(&id), ApiKeySecret::generate(&id));
+            let first = ApiKeySecret::generate(&id);
+            let other = ApiKeySecret::generate(&id);
 
             let read = ApiKeySecret::parse(first.expose()).unwrap();
 

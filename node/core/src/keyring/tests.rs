@@ -122,8 +122,10 @@ fn credentials_stay_plain_until_key_is_added() {
 #[test]
 fn keyless_node_cannot_add_plaintext_secret() {
     let (acme, hook) = tenant_and_destination();
-    let (none, some) = (Keyring::default(), keyring(&format!("a:{}", base64_key(1))));
-    let (plain, sealed) = (Bytes::from_static(b"{}"), some.seal(&acme, &hook, b"{}").unwrap());
+    let none = Keyring::default();
+    let some = keyring(&format!("a:{}", base64_key(1)));
+    let plain = Bytes::from_static(b"{}");
+    let sealed = some.seal(&acme, &hook, b"{}").unwrap();
     assert!(none.conflicts_with(&sealed) && !none.conflicts_with(&plain) && !some.conflicts_with(&sealed));
 
     none.set_conflict(true);

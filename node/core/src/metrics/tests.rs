@@ -43,7 +43,8 @@ fn doc_table_rows() -> Vec<String> {
     ALL.iter()
         .map(|metric| {
             let labels: Vec<String> = metric.labels.iter().map(|label| format!("`{label}`")).collect();
-            let (name, metric_type) = (metric.name, metric.metric_type.name());
+            let name = metric.name;
+            let metric_type = metric.metric_type.name();
             format!(
                 "| `{name}` | {metric_type} | {} | {} |",
                 labels.join(", "),

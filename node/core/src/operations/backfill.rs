@@ -130,7 +130,8 @@ impl ApiOperations {
         search: BackfillSearch,
         from: EventSeq,
     ) -> Result<(TenantRouting, BackfillCandidates), ApiError> {
-        let (this, now) = (self.clone(), self.replica().lease().state_now());
+        let this = self.clone();
+        let now = self.replica().lease().state_now();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             let routing = this.inner.routing.get_for_tenant(view, tenant)?;
             let range = (from, search.range.1);
@@ -149,7 +150,8 @@ impl ApiOperations {
         chunk: &BackfillCandidates,
     ) -> Result<Vec<FilterResults>, ApiError> {
         let mut results = vec![FilterResults::new(); chunk.events.len()];
-        let (mut indexes, mut events) = (Vec::new(), Vec::new());
+        let mut indexes = Vec::new();
+        let mut events = Vec::new();
         for (index, (event, skip_reason)) in chunk.events.iter().enumerate() {
             let filters = routing.filters_for_type(&event.new.event_type, event.new.is_notice());
             if skip_reason.is_some() || filters.is_empty() {
@@ -191,7 +193,8 @@ fn select_route(
     skip_reason: Option<SkipReason>,
     filtered: FilterResults,
 ) -> Result<SelectedEvent, SkipReason> {
-    let (event_type, is_notice) = (&event.new.event_type, event.new.is_notice());
+    let event_type = &event.new.event_type;
+    let is_notice = event.new.is_notice();
     if skip_reason != Some(SkipReason::AlreadyRouted) && !routing.matches_type(event_type, is_notice) {
         return Err(SkipReason::NoRoute);
     }

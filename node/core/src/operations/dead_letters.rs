@@ -41,9 +41,10 @@ impl JobWithDestination {
             let found = config::destination_by_number(view, partition, tenant.number, number)?;
             Ok::<_, StoreError>(found.map(|found| found.id.to_string()).unwrap_or_default())
         };
-        let current = match job.state.is_finished() {
-            true => DestinationNo(0),
-            false => job.cursor.destination,
+        let current = if job.state.is_finished() {
+            DestinationNo(0)
+        } else {
+            job.cursor.destination
         };
         Ok(Self {
             destination: name(job.destination)?,

@@ -306,9 +306,12 @@ impl From<&Rejection> for ApiError {
 /// Turns "1 routes" into "1 route". The state machine cannot make this correction, because its messages are stored in
 /// the state and must not change.
 fn singularize_counts(counts: &str) -> String {
-    let parts = counts.split(" and ").map(|part| match part.starts_with("1 ") {
-        true => part.trim_end_matches('s'),
-        false => part,
+    let parts = counts.split(" and ").map(|part| {
+        if part.starts_with("1 ") {
+            part.trim_end_matches('s')
+        } else {
+            part
+        }
     });
     parts.collect::<Vec<_>>().join(" and ")
 }

@@ -283,12 +283,12 @@ impl ApiOperations {
             .scripts
             .run_filters(tenant.as_str(), events.iter().map(with_filters).collect())
             .await;
-        let any = |results: Vec<Result<bool, ScriptError>>| match results
-            .iter()
-            .any(|result| matches!(result, Ok(true)))
-        {
-            true => Ok(true),
-            false => results.into_iter().find(Result::is_err).unwrap_or(Ok(false)),
+        let any = |results: Vec<Result<bool, ScriptError>>| {
+            if results.iter().any(|result| matches!(result, Ok(true))) {
+                Ok(true)
+            } else {
+                results.into_iter().find(Result::is_err).unwrap_or(Ok(false))
+            }
         };
         results.into_iter().map(any).collect()
     }

@@ -151,7 +151,8 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
         until: Instant,
     ) -> Option<LogIndex> {
         let tenants = self.load_tenant_routing(waiting, until).await;
-        let (mut positions, mut known) = (Vec::new(), Vec::new());
+        let mut positions = Vec::new();
+        let mut known = Vec::new();
         for (position, prepared) in waiting {
             match tenants.get(&prepared.tenant) {
                 Some(Ok(routing)) => {
@@ -261,7 +262,7 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
             let tenant = (Partition::for_tenant(&prepared.tenant), routing.tenant);
             let (payload, key) =
                 private::seal_payload(self.keyring, tenant, &routing.recipients, &prepared.plain)?;
-            (payload, Some(key).filter(|_| !routed.destinations.is_empty()))
+            (payload, (!routed.destinations.is_empty()).then_some(key))
         };
         Ok(NewEvent {
             tenant: routing.tenant,

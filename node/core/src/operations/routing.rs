@@ -118,13 +118,17 @@ fn route_event(
     filtered: FilterResults,
 ) -> RoutingResult {
     let mut routed = RoutingResult::default();
-    let (mut matched, mut chosen) = (BTreeSet::new(), BTreeSet::new());
+    let mut matched = BTreeSet::new();
+    let mut chosen = BTreeSet::new();
     let mut filtered = filtered.into_iter();
     for route in routes {
         let has_type = type_matches(route, event_type, is_notice);
-        let passes = (has_type && !route.disabled).then(|| match route.filter.is_empty() {
-            true => Ok(true),
-            false => filtered.next().expect("each filter has a result"),
+        let passes = (has_type && !route.disabled).then(|| {
+            if route.filter.is_empty() {
+                Ok(true)
+            } else {
+                filtered.next().expect("each filter has a result")
+            }
         });
         if matches!(passes, Some(Ok(true) | Err(_))) && chosen.insert(route.destination) {
             routed.destinations.push(route.destination);

@@ -22,7 +22,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 impl RunningNode {
     /// Stops in order: rejects new calls, hands over shards, finishes and records attempts, and flushes the state.
     pub async fn stop(self) {
-        let (limit, started_at) = (self.config.shutdown.limit, Instant::now());
+        let limit = self.config.shutdown.limit;
+        let started_at = Instant::now();
         info!(node = %self.config.node_id, ?limit, "node stopping");
         // Order: stop the supervisor first, so that it does not treat the tasks that now exit as failures.
         self.supervisor.stop();

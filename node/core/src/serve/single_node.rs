@@ -201,9 +201,10 @@ fn first_dir_entry(root: &Path) -> io::Result<Option<String>> {
 
 /// Returns an address at which this machine can reach a listen address.
 fn reachable_address(listen: SocketAddr) -> SocketAddr {
-    match listen.ip().is_unspecified() {
-        true => SocketAddr::from((Ipv4Addr::LOCALHOST, listen.port())),
-        false => listen,
+    if listen.ip().is_unspecified() {
+        SocketAddr::from((Ipv4Addr::LOCALHOST, listen.port()))
+    } else {
+        listen
     }
 }
 

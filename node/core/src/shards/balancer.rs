@@ -36,7 +36,8 @@ const FIRST_ASSIGNMENT_WAIT: Duration = Duration::from_secs(1);
 /// Balances shards while this node is the leader, until the future is dropped. Returns only on a fatal error, with the
 /// reason. The node must then stop.
 pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
-    let (mut stability, mut rebalancer) = (StabilityTracker::default(), LoadRebalancer::default());
+    let mut stability = StabilityTracker::default();
+    let mut rebalancer = LoadRebalancer::default();
     let mut changes = replica.subscribe_changes();
     let mut assignment: BTreeMap<ShardId, Ownership> = BTreeMap::new();
     loop {

@@ -152,7 +152,9 @@ mod tests {
                 lag: Duration::ZERO,
             }
         };
-        let (mut rebalancer, start, mut count) = (LoadRebalancer::default(), Instant::now(), 0);
+        let mut rebalancer = LoadRebalancer::default();
+        let start = Instant::now();
+        let mut count = 0;
         for second in 0..3600 {
             let loads = NODES.map(|node| (node, load(&at, node, is_busy(second)))).into();
             let mut swaps = rebalancer.plan_swaps(&at, &loads, start + Duration::from_secs(second));
@@ -195,7 +197,8 @@ mod tests {
     fn stalled_node_gets_no_more_shards() {
         let nodes = [NODES[0], NODES[1]];
         let mut at = plan_moves(&nodes.into(), &BTreeMap::new());
-        let (mut rebalancer, start) = (LoadRebalancer::default(), Instant::now());
+        let mut rebalancer = LoadRebalancer::default();
+        let start = Instant::now();
 
         let rounds = (0..300).filter(|second| {
             let own = at.iter().filter(|(_, node)| **node == nodes[0]);

@@ -133,10 +133,8 @@ impl PartitionShards {
             .map(|(shard, node)| (slots.excess(surplus[shard], lacking[node], nodes), shard, node))
             .min()
         {
-            let (shard, node) = (
-                surplus.swap_remove(surplus_index),
-                lacking.swap_remove(lacking_index),
-            );
+            let shard = surplus.swap_remove(surplus_index);
+            let node = lacking.swap_remove(lacking_index);
             slots.add(shard, node);
             moves.push((shard, node));
         }

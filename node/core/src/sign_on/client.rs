@@ -73,7 +73,8 @@ impl<'c> AsyncHttpClient<'c> for OidcHttpClient {
     fn call(&'c self, request: HttpRequest) -> Self::Future {
         Box::pin(async move {
             let response = self.0.execute(reqwest::Request::try_from(request)?).await?;
-            let (status, headers) = (response.status(), response.headers().clone());
+            let status = response.status();
+            let headers = response.headers().clone();
             // Only these statuses have a body that OAuth defines.
             if ![200, 400, 401, 403].contains(&status.as_u16()) {
                 return Err(RequestError::Status(status));

@@ -62,7 +62,8 @@ impl<'a> OidcProvider<'a> {
 
     /// Returns the URL at which the provider asks the person to sign in.
     pub(super) fn authorization_url(&self, pending: &PendingSignIn) -> String {
-        let (state, nonce) = (pending.state.clone(), pending.nonce.clone());
+        let state = pending.state.clone();
+        let nonce = pending.nonce.clone();
         let verifier = PkceCodeVerifier::new(pending.verifier.clone());
         let (url, _, _) = self
             .build_oidc_client(None)
@@ -198,14 +199,13 @@ fn describe_token_error(error: &CoreRequestTokenError<RequestError>) -> String {
     let CoreRequestTokenError::Parse(cause, _) = error else {
         return error_chain(error);
     };
-    match cause.to_string().contains("updated_at") {
+    if cause.to_string().contains("updated_at") {
         // Auth0 sends this claim of the scope `profile` as a string.
-        true => {
-            "the ID token's claim updated_at is not a number; remove profile from sign_on.scopes".to_owned()
-        }
-        false => format!(
+        "the ID token's claim updated_at is not a number; remove profile from sign_on.scopes".to_owned()
+    } else {
+        format!(
             "the response or its ID token is malformed (at `{}`)",
             cause.path()
-        ),
+        )
     }
 }

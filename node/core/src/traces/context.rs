@@ -41,7 +41,10 @@ fn parse_traceparent(text: &str) -> Option<TraceContext> {
             .filter(|part| part.len() == digits && part.bytes().all(is_digit))?;
         u128::from_str_radix(part, 16).ok()
     };
-    let (version, trace_id, span_id, flags) = (number(2)?, number(32)?, number(16)?, number(2)?);
+    let version = number(2)?;
+    let trace_id = number(32)?;
+    let span_id = number(16)?;
+    let flags = number(2)?;
     // A later version may append fields.
     let is_complete = rest.is_empty() || (version > 0 && rest.starts_with('-'));
     if version == 0xff || trace_id == 0 || span_id == 0 || !is_complete {
@@ -57,7 +60,8 @@ fn parse_traceparent(text: &str) -> Option<TraceContext> {
 
 /// Combines the `tracestate` headers, and removes whole entries until the rest fits. Returns `None` if they are invalid.
 fn parse_tracestate(headers: &HeaderMap) -> Option<String> {
-    let (mut entries, mut keys) = (Vec::new(), Vec::new());
+    let mut entries = Vec::new();
+    let mut keys = Vec::new();
     for header in headers.get_all(TRACESTATE) {
         let listed = header
             .to_str()

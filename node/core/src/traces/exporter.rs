@@ -75,7 +75,8 @@ impl BatchExporter {
     }
 
     async fn run(&self, queue: &SpanQueue) {
-        let (mut warned_at, mut is_failure_logged) = (None::<Instant>, false);
+        let mut warned_at = None::<Instant>;
+        let mut is_failure_logged = false;
         let mut lost = 0;
         while let Some(batch) = queue.next_batch().await {
             let spans = batch.len() as u64;

@@ -180,17 +180,16 @@ fn parse_headers(variable: &EnvVar<'_>) -> Result<HeaderMap, TracesError> {
 }
 
 fn load_client_certificate(variables: &EnvVars) -> Result<Option<ClientCertificate>, TracesError> {
-    let (chain, key) = (
-        variables.get_otlp("CLIENT_CERTIFICATE")?,
-        variables.get_otlp("CLIENT_KEY")?,
-    );
+    let chain = variables.get_otlp("CLIENT_CERTIFICATE")?;
+    let key = variables.get_otlp("CLIENT_KEY")?;
     match (chain.value, key.value) {
         ("", "") => return Ok(None),
         ("", _) => return Err(chain.error(format!("is required because {} is set", key.name))),
         (_, "") => return Err(key.error(format!("is required because {} is set", chain.name))),
         _ => {}
     }
-    let (chain_pem, key_pem) = (chain.read_certificates()?, key.read_file()?);
+    let chain_pem = chain.read_certificates()?;
+    let key_pem = key.read_file()?;
     let certificates = CertificateDer::pem_slice_iter(chain_pem.as_bytes())
         .flatten()
         .collect();

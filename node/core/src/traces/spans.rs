@@ -45,8 +45,11 @@ impl PublishSpan {
         if self.own_context.flags & SAMPLED == 0 {
             return;
         }
-        let (mut events, mut duplicates, mut rejected) = (0_i64, 0_i64, 0_i64);
-        let (mut accepted, mut error) = (None, None);
+        let mut events = 0_i64;
+        let mut duplicates = 0_i64;
+        let mut rejected = 0_i64;
+        let mut accepted = None;
+        let mut error = None;
         for result in results {
             events += 1;
             match result {

@@ -77,7 +77,8 @@ impl CredentialRewrapper {
     pub(crate) async fn advance(&mut self, replica: &Replica, term: u64) -> Result<(), String> {
         let now = replica.lease().state_now();
         let due = self.take_due(term, now);
-        let (keyring, scan) = (Arc::clone(&self.keyring), self.scan.take());
+        let keyring = Arc::clone(&self.keyring);
+        let scan = self.scan.take();
         let found = read_state(replica, move |view| {
             let (mut rows, next) = match scan {
                 Some(after) => config::all_destinations(view, after.as_deref(), ROWS_PER_ROUND)?,
@@ -88,7 +89,8 @@ impl CredentialRewrapper {
                 let destination = destination.filter(|destination| !destination.is_removed());
                 rows.extend(destination.map(|destination| (partition, tenant, destination)));
             }
-            let (mut rewraps, mut expiries) = (Vec::new(), Vec::new());
+            let mut rewraps = Vec::new();
+            let mut expiries = Vec::new();
             for row @ (partition, tenant, destination) in &rows {
                 rewraps.extend(plan_rewrap(view, &keyring, row, now)?);
                 let until = destination.previous.iter().map(|previous| previous.until);

@@ -139,7 +139,8 @@ impl BackupDir {
 
     /// Writes `manifest`, and deletes all files that it does not list.
     pub(crate) fn commit(&self, manifest: &Manifest) -> Result<(), BackupError> {
-        let (files, path) = (self.root.join(FILES), self.root.join(MANIFEST));
+        let files = self.root.join(FILES);
+        let path = self.root.join(MANIFEST);
         let write = || {
             let mut file = File::create(self.partial_path())?;
             writeln!(file, "{}", serde_json::to_string_pretty(manifest)?)?;

@@ -57,7 +57,8 @@ impl BackupFetcher<'_> {
     async fn is_unchanged(&mut self, stored: &StoredFile) -> Result<bool, BackupError> {
         let path = self.dir.path(stored);
         let local = File::open(&path).map_err(io_error_at(&path))?;
-        let (mut hash, mut piece) = (Xxh3::new(), Vec::new());
+        let mut hash = Xxh3::new();
+        let mut piece = Vec::new();
         for offset in piece_offsets(stored.bytes) {
             piece.clear();
             (&local)

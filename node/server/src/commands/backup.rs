@@ -180,7 +180,8 @@ impl StoredBackup {
         args: &BackupArgs,
         generation: Option<&GenerationId>,
     ) -> Result<(), CliError> {
-        let (manifest, state) = (&self.manifest, &self.manifest.state);
+        let manifest = &self.manifest;
+        let state = &self.manifest.state;
         let bytes: u64 = manifest.files.iter().map(|file| file.bytes).sum();
         let mut lines = vec![
             ("cluster", manifest.cluster.clone()),

@@ -209,7 +209,8 @@ fn issue_certificate(
     files: &CertificatePaths,
     node: &NodeHosts,
 ) -> Result<CertificateKeyPair, String> {
-    let (certificate, key) = (files.certificate.display(), files.key.display());
+    let certificate = files.certificate.display();
+    let key = files.key.display();
     let cannot_sign = |reason: &dyn std::fmt::Display| {
         format!("{certificate} and {key} cannot sign certificates: {reason}")
     };

@@ -139,9 +139,10 @@ fn check_certificates(config: &Config) -> Result<(), String> {
             ExpiryWarning::Expired(message) => expired.push(message),
         }
     }
-    match expired.is_empty() {
-        true => Ok(()),
-        false => Err(expired.join("; ")),
+    if expired.is_empty() {
+        Ok(())
+    } else {
+        Err(expired.join("; "))
     }
 }
 

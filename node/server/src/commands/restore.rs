@@ -101,7 +101,8 @@ pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliE
         .finish(source, addresses)
         .await
         .map_err(|error| args.to_cli_error(error))?;
-    let (cluster, source) = (format!("{cluster:032x}"), format!("{:032x}", source.cluster));
+    let cluster = format!("{cluster:032x}");
+    let source = format!("{:032x}", source.cluster);
     session.show(&CommandOutput {
         text: format_pairs(&[
             ("new cluster", cluster.clone()),

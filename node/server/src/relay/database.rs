@@ -58,7 +58,9 @@ impl UrlParts {
             );
         }
         let (base, query) = url.split_once('?').unwrap_or((url, ""));
-        let (mut mode, mut root, mut others) = (None, None, Vec::new());
+        let mut mode = None;
+        let mut root = None;
+        let mut others = Vec::new();
         for pair in query.split('&') {
             // In PostgreSQL's URLs, a plus sign does not stand for a space.
             let escaped = pair.replace('+', "%2B");

@@ -60,7 +60,8 @@ mod tests {
 
     #[test]
     fn delay_doubles_per_round_then_resets() {
-        let (mut holds, start) = (RetryHolds::default(), Instant::now());
+        let mut holds = RetryHolds::default();
+        let start = Instant::now();
         let at = |millis| start + Duration::from_millis(millis);
         let tenant = || HoldScope::Tenant("acme".to_owned());
 

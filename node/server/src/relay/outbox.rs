@@ -115,7 +115,9 @@ impl<'a> Outbox<'a> {
 
     /// Chooses a round from the first `window` rows that are not held back.
     pub(super) async fn read_round(&self, held: &[HoldScope], window: i64) -> Result<RoundRows, OutboxError> {
-        let (mut tenants, mut key_tenants, mut keys) = (Vec::new(), Vec::new(), Vec::new());
+        let mut tenants = Vec::new();
+        let mut key_tenants = Vec::new();
+        let mut keys = Vec::new();
         let mut sequences = Vec::new();
         for scope in held {
             match scope {

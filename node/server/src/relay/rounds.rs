@@ -63,7 +63,8 @@ impl Relay<'_> {
         info!("this relay is now active");
         self.probes.update(|state| state.active = true);
         let mut holds = RetryHolds::default();
-        let (mut measure_at, mut deep_scan_at) = (Instant::now(), Instant::now());
+        let mut measure_at = Instant::now();
+        let mut deep_scan_at = Instant::now();
         while !self.stop.is_cancelled() {
             if Instant::now() >= measure_at {
                 self.measure_backlog(&outbox).await?;
@@ -92,8 +93,10 @@ impl Relay<'_> {
         holds: &mut RetryHolds,
     ) -> Result<(), OutboxError> {
         let outcomes = publish(self.client, &round.rows).await;
-        let (mut published, mut rejected) = (Vec::new(), round.invalid);
-        let (mut newly_held, mut unavailable) = (None, None);
+        let mut published = Vec::new();
+        let mut rejected = round.invalid;
+        let mut newly_held = None;
+        let mut unavailable = None;
         let now = Instant::now();
         // Order: release before holding, because a tenant can reach its quota in the middle of a round.
         for (row, outcome) in &outcomes {

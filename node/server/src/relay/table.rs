@@ -15,11 +15,12 @@ impl TableName {
                     .bytes()
                     .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
         };
-        match text.splitn(2, '.').all(is_name) {
-            true => Ok(Self(text.to_owned())),
-            false => Err(format!(
+        if text.splitn(2, '.').all(is_name) {
+            Ok(Self(text.to_owned()))
+        } else {
+            Err(format!(
                 "expected TABLE or SCHEMA.TABLE, each with 1 to {NAME_BYTES_MAX} letters, digits and underscores"
-            )),
+            ))
         }
     }
 

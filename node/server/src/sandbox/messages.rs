@@ -12,11 +12,13 @@ use crate::sandbox::setup::{DESTINATION, PATTERN, TENANT};
 /// Returns the message that the sandbox prints once it has started.
 pub(super) fn startup_message(directory: &SandboxDir, receiver: &WebhookReceiver) -> String {
     let servers = grpc_servers(directory).join(",");
-    let (page, hooks) = (receiver.page_url(), receiver.webhook_url());
+    let page = receiver.page_url();
+    let hooks = receiver.webhook_url();
     let nodes: String = (1..)
         .zip(&directory.ports.nodes)
         .map(|(number, node)| {
-            let (client, http) = (loopback(node.client), loopback(node.http));
+            let client = loopback(node.client);
+            let http = loopback(node.http);
             format!("  node {number}       gRPC {client}, HTTP http://{http}\n")
         })
         .collect();

@@ -93,7 +93,8 @@ async fn stopped_node_dir_with_purge(node: u64, purged: Option<u64>) -> tempfile
 }
 
 fn list_files(root: &Path) -> Vec<PathBuf> {
-    let (mut pending, mut found) = (vec![root.to_path_buf()], Vec::new());
+    let mut pending = vec![root.to_path_buf()];
+    let mut found = Vec::new();
     while let Some(dir) = pending.pop() {
         for entry in fs::read_dir(dir).unwrap() {
             let path = entry.unwrap().path();
@@ -112,7 +113,8 @@ fn list_files(root: &Path) -> Vec<PathBuf> {
 fn copy_dir(from: &Path, damaged: &Path) -> tempfile::TempDir {
     let image = tempfile::tempdir_in(from.parent().unwrap()).unwrap();
     for file in list_files(from) {
-        let (source, to) = (from.join(&file), image.path().join(&file));
+        let source = from.join(&file);
+        let to = image.path().join(&file);
         fs::create_dir_all(to.parent().unwrap()).unwrap();
         let immutable = file
             .extension()
@@ -214,7 +216,8 @@ fn corrupted_variants(content: &[u8], others: &[Vec<u8>], flips: usize) -> Vec<(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn detects_and_names_any_corrupt_file() {
-    let (node, other) = (stopped_node_dir(1).await, stopped_node_dir(2).await);
+    let node = stopped_node_dir(1).await;
+    let other = stopped_node_dir(2).await;
     let expected_rows =
         read_all_rows(&open_stores(copy_dir(node.path(), Path::new("")).path(), 1).unwrap()).unwrap();
     let names = list_files(node.path());
@@ -239,10 +242,8 @@ async fn detects_and_names_any_corrupt_file() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn detects_corruption_in_purged_log() {
-    let (node, other) = (
-        stopped_node_dir_with_purge(1, Some(20)).await,
-        stopped_node_dir_with_purge(2, Some(20)).await,
-    );
+    let node = stopped_node_dir_with_purge(1, Some(20)).await;
+    let other = stopped_node_dir_with_purge(2, Some(20)).await;
     let expected_rows =
         read_all_rows(&open_stores(copy_dir(node.path(), Path::new("")).path(), 1).unwrap()).unwrap();
     let names: Vec<_> = list_files(node.path())
@@ -330,7 +331,8 @@ fn replace_log(from: &Path, to: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn detects_foreign_or_outdated_log() {
-    let (node, same_id_node) = (stopped_node_dir(1).await, stopped_node_dir(1).await);
+    let node = stopped_node_dir(1).await;
+    let same_id_node = stopped_node_dir(1).await;
     let before = copy_dir(node.path(), Path::new(""));
     drop(open_stores(node.path(), 1).unwrap());
 

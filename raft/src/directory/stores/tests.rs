@@ -109,7 +109,8 @@ pub(super) async fn append_and_apply(stores: &mut NodeStores, index: u64) {
 
 /// Reads everything under `root`, by relative path. A directory has no contents.
 fn read_tree(root: &Path) -> io::Result<BTreeMap<PathBuf, Option<Vec<u8>>>> {
-    let (mut pending, mut found) = (vec![root.to_path_buf()], BTreeMap::new());
+    let mut pending = vec![root.to_path_buf()];
+    let mut found = BTreeMap::new();
     while let Some(dir) = pending.pop() {
         for entry in fs::read_dir(dir)? {
             let path = entry?.path();

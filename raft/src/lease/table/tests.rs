@@ -141,7 +141,8 @@ fn rejects_lease_during_shard_reassignment() {
     let start = Instant::now();
     lease_table.become_leader(3, start);
     let later = start + LEASE_DURATION + LEASE_MARGIN;
-    let (lost, other) = (NodeId(2), NodeId(3));
+    let lost = NodeId(2);
+    let other = NodeId(3);
     assert!(lease_table.grant(3, other, report(1, 0), lease_table.reassignment_count(), start));
     let grant = |node, count| lease_table.grant(3, node, report(1, 0), count, later);
     // This request confirms leadership before the shards are reassigned, but gets its response afterwards.

@@ -101,7 +101,8 @@ impl TestLogDir {
         let image = Self {
             root: tempfile::tempdir().unwrap(),
         };
-        let (from, to) = (self.root.path(), image.root.path());
+        let from = self.root.path();
+        let to = image.root.path();
         fs::create_dir(to.join("log")).unwrap();
         // Copy the watermark until the copy is valid. A copy made during a write may contain a half-written record,
         // which a crash cannot leave on disk.
@@ -413,7 +414,8 @@ async fn purge_persists_and_deletes_files() {
     for index in 0..40 {
         append(&mut log, vec![entry(1, index, 10_000)]).await;
     }
-    let (files, bytes) = (disk.files().len(), log.size_bytes());
+    let files = disk.files().len();
+    let bytes = log.size_bytes();
 
     log.purge(log_id_at(1, 29)).await.unwrap();
     append(&mut log, vec![entry(1, 40, 10)]).await;

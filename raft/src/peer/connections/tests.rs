@@ -46,7 +46,8 @@ fn accepts_node_without_cluster_id() {
 #[test]
 fn wiped_node_cannot_vote_until_caught_up() {
     let ours = peers(1, Some(7));
-    let (wiped, bootstrap) = (peers(2, None), peers(3, None));
+    let wiped = peers(2, None);
+    let bootstrap = peers(3, None);
     let request_vote =
         |wiped: &PeerRegistry| wiped.validate_vote_request(ours.build_request(NodeId(2), ()).metadata());
     assert_eq!(request_vote(&wiped).unwrap_err().code(), Code::FailedPrecondition);
@@ -66,7 +67,8 @@ fn wiped_node_cannot_vote_until_caught_up() {
 #[test]
 fn rejects_duplicate_process_with_reason() {
     let ours = peers(1, Some(7));
-    let (first, copy) = (peers(2, Some(7)), peers(2, Some(7)));
+    let first = peers(2, Some(7));
+    let copy = peers(2, Some(7));
     let send_from =
         |sender: &PeerRegistry| ours.validate_request(sender.build_request(NodeId(1), ()).metadata());
     assert!(send_from(&first).is_ok());

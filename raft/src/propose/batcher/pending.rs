@@ -50,7 +50,9 @@ impl PendingBatch {
         let first = waiting.front()?;
         let required_term = first.required_term;
         let mut load = BatchCost::default();
-        let (mut waiters, mut commands, mut count) = (Vec::new(), Vec::new(), 0);
+        let mut waiters = Vec::new();
+        let mut commands = Vec::new();
+        let mut count = 0;
         while let Some(next) = waiting.front() {
             let with_next = load.plus(next.cost());
             let full = !with_next.fits_in_entry() || count >= BATCH_COMMANDS_MAX;

@@ -99,7 +99,8 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Snaps
             })
             .await?
         };
-        let (target, existing_bytes) = (Arc::new(opened.file), opened.existing_bytes);
+        let target = Arc::new(opened.file);
+        let existing_bytes = opened.existing_bytes;
         let mut requested = 0;
         if existing_bytes > 0 {
             let length = existing_bytes;
@@ -133,7 +134,8 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Snaps
             let Part::Piece(chunk) = next_part(&mut self.parts).await? else {
                 return Err(Status::invalid_argument("expected a chunk"));
             };
-            let (target, path) = (Arc::clone(&target), path.clone());
+            let target = Arc::clone(&target);
+            let path = path.clone();
             let intact = run_blocking(move || {
                 let intact =
                     chunk.data.len() == range.length as usize && crc32c::crc32c(&chunk.data) == chunk.sum;

@@ -114,7 +114,8 @@ impl SnapshotReceiver {
     /// may have caught up from the log instead, and the files would then only waste space.
     pub(crate) fn schedule_download_cleanup(&self) {
         let resumed = self.newest.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let (snapshots, transfer_lock) = (self.snapshots.clone(), Arc::clone(&self.transfer_lock));
+        let snapshots = self.snapshots.clone();
+        let transfer_lock = Arc::clone(&self.transfer_lock);
         tokio::spawn(async move {
             if timeout(PARTIAL_DOWNLOAD_TTL, resumed.cancelled()).await.is_ok() {
                 return;

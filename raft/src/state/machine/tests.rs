@@ -37,7 +37,8 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for Dis
         let watermark = root.path().join("watermark");
         let log = root.path().join("log");
         fs::create_dir(&log).unwrap();
-        let (origin, seals) = (LogOrigin::never_restarted(1), root.path().join("seals"));
+        let origin = LogOrigin::never_restarted(1);
+        let seals = root.path().join("seals");
         Watermark::create(&watermark, &origin).unwrap();
         ChecksumFile::create(&seals, &origin).unwrap();
         let mut options = LogOptions::new(origin, log, watermark, seals);
@@ -256,17 +257,16 @@ async fn background_write_error_stops_node() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restart_installs_downloaded_snapshot() {
-    let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let from = tempfile::tempdir().unwrap();
+    let to = tempfile::tempdir().unwrap();
     let (mut source, _) = open_machine(from.path());
     apply(&mut source, (1..=5).map(|index| cluster_id_entry(index, 9)))
         .await
         .unwrap();
     let (mut target, _) = open_machine(to.path());
     apply(&mut target, [cluster_id_entry(1, 9)]).await.unwrap();
-    let (sent, arriving) = (
-        source.snapshots().create_checkpoint().unwrap(),
-        target.snapshots().downloading_dir(),
-    );
+    let sent = source.snapshots().create_checkpoint().unwrap();
+    let arriving = target.snapshots().downloading_dir();
     fs::rename(sent.path(), &arriving).unwrap();
     target.snapshots().finish_download().unwrap();
     // Simulate a crash that also left a partial download and an outgoing checkpoint.
@@ -286,7 +286,8 @@ async fn restart_installs_downloaded_snapshot() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn snapshot_install_keeps_old_views_valid() {
-    let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let from = tempfile::tempdir().unwrap();
+    let to = tempfile::tempdir().unwrap();
     let (mut source, _) = open_machine(from.path());
     apply(&mut source, (1..=5).map(|index| cluster_id_entry(index, 9)))
         .await
@@ -332,7 +333,8 @@ async fn snapshot_install_keeps_old_views_valid() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rejects_snapshot_with_mismatched_metadata() {
-    let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let from = tempfile::tempdir().unwrap();
+    let to = tempfile::tempdir().unwrap();
     let (mut source, _) = open_machine(from.path());
     apply(&mut source, [cluster_id_entry(1, 9)]).await.unwrap();
     let snapshot = source

@@ -74,7 +74,9 @@ fn measure(count: usize) -> QueryLatencies {
     let started_at = Instant::now();
     let mut filled = PopulatedStore::with_attempts(count);
     println!("{count} attempts stored in {:.1?}", started_at.elapsed());
-    let (store, tenant_key, ids) = (filled.store.clone(), filled.tenant_key(), filled.ids.clone());
+    let store = filled.store.clone();
+    let tenant_key = filled.tenant_key();
+    let ids = filled.ids.clone();
     let ended = AtomicBool::new(false);
     thread::scope(|scope| {
         scope.spawn(|| {

@@ -160,7 +160,8 @@ impl QueryRunner<'_> {
 
 /// Fetches pages with `fetch_page` until a default page's worth of rows has been collected or the list ends.
 fn collect_full_page<T>(mut fetch_page: impl FnMut(Option<&[u8]>) -> Page<T>) -> Vec<T> {
-    let (mut found, mut next) = (Vec::new(), None::<Vec<u8>>);
+    let mut found = Vec::new();
+    let mut next = None::<Vec<u8>>;
     loop {
         let page = fetch_page(next.as_deref());
         found.extend(page.rows);

@@ -206,9 +206,10 @@ impl WireMessage for ChangeDetails {
     fn from_wire(message: proto::ChangeDetails) -> Result<Self, DecodeError> {
         Ok(Self {
             // A change that concerns the whole cluster, such as a new member, is stored with an empty tenant id.
-            tenant: match message.tenant.is_empty() {
-                true => TenantId::none(),
-                false => WireField::from_field(message.tenant, "tenant id")?,
+            tenant: if message.tenant.is_empty() {
+                TenantId::none()
+            } else {
+                WireField::from_field(message.tenant, "tenant id")?
             },
             object: message.object,
             action: WireField::from_field(message.action, "action")?,

@@ -55,7 +55,8 @@ fn length_to_u32(length: usize) -> u32 {
 /// Skipping an entry that it does not understand would make its state differ from the other nodes' states.
 pub fn decode_entry(term: u64, index: LogIndex, payload: &Bytes) -> Result<Entry, StoreError> {
     read_entry(term, index, payload.clone()).map_err(|error| {
-        let (index, detail) = (index.0, error.full_message());
+        let index = index.0;
+        let detail = error.full_message();
         if error.is_from_newer_version() {
             StoreError::UnknownCommand { index, detail }
         } else {

@@ -83,7 +83,8 @@ pub(super) fn handle(
         let limit = u64::try_from(limits::JOB_STEP_TAKEN_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("events in a step", limit));
     }
-    let (partition, tenant) = (command.partition, command.tenant);
+    let partition = command.partition;
+    let tenant = command.tenant;
     let key = JobKey {
         partition,
         tenant,

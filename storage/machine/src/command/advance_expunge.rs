@@ -42,9 +42,10 @@ pub(super) fn handle(
         return Ok(Response::Advanced { rows: 0, done: true });
     };
 
-    let rows = match progress.at_attempts {
-        false => next_events(context, &key, &mut progress)?,
-        true => erase_next_attempts(context, &key, &mut progress)?,
+    let rows = if progress.at_attempts {
+        erase_next_attempts(context, &key, &mut progress)?
+    } else {
+        next_events(context, &key, &mut progress)?
     };
     erasure::record_erasure(context, ErasureKind::Payloads);
     tables::put(context.txn, &key, &progress);
@@ -66,7 +67,9 @@ fn next_events(
 ) -> Result<usize, StoreError> {
     let mut range = KeyRange::prefix(&prefix(&[&expunge_key.partition, &expunge_key.tenant]));
     range.start = range.start.max(progress.from.to_vec());
-    let (mut found, mut rows, mut bytes) = (Vec::new(), 0, 0);
+    let mut found = Vec::new();
+    let mut rows = 0;
+    let mut bytes = 0;
     context.txn.scan(EventKey::TABLE, range, &mut |key, value| {
         let event = events::decode_row(&tables::decode_key(key)?, value)?;
         if event.accepted > progress.started {

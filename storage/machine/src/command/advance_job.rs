@@ -138,9 +138,10 @@ pub(super) fn handle(
     }
     job.taken += to_u64(taken);
     job.passed += to_u64(step.passed + step.taken.len() - taken);
-    let ends_waiting = match job.kind == JobKind::Recover {
-        true => step.cursor.at_dead_letters && !job.cursor.at_dead_letters,
-        false => step.last,
+    let ends_waiting = if job.kind == JobKind::Recover {
+        step.cursor.at_dead_letters && !job.cursor.at_dead_letters
+    } else {
+        step.last
     };
     if ends_waiting {
         recovery::track_remaining(context, &key, &mut job)?;

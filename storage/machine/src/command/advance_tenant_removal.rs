@@ -143,7 +143,8 @@ fn remove_destinations(
     let end = first
         .saturating_add(limits::REMOVAL_STEP_DESTINATIONS_MAX)
         .min(tenant.next_destination);
-    let (request_id, actor) = (removal.request_id.as_str(), Some(&removal.actor));
+    let request_id = removal.request_id.as_str();
+    let actor = Some(&removal.actor);
     for number in (first..end).map(DestinationNo) {
         let found =
             config::destination_by_number(context.txn, removal_key.partition, removal_key.tenant, number)?;

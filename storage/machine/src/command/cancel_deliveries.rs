@@ -114,7 +114,9 @@ fn next_dead_letters(
     (died, seq): RemovalCursor,
     limit: usize,
 ) -> Result<Vec<RemovalCursor>, StoreError> {
-    let (partition, tenant, destination) = (removal.partition, removal.tenant, removal.destination);
+    let partition = removal.partition;
+    let tenant = removal.tenant;
+    let destination = removal.destination;
     let range = KeyRange {
         start: prefix(&[&partition, &tenant, &destination, &died, &seq]),
         ..KeyRange::prefix(&prefix(&[&partition, &tenant, &destination]))

@@ -99,7 +99,8 @@ fn drop_minute_counters(
     let is_over =
         retention::is_bucket_expired(command.rows, command.bucket, &Retention::default(), context.now);
     let mut dropped = 0;
-    if let Some(end) = prefix_end(&start).filter(|_| is_over)
+    if let Some(end) = prefix_end(&start)
+        && is_over
         && has_rows(context.txn, Table::MinuteCounts, &start, &end)?
     {
         context.txn.delete_range(Table::MinuteCounts, start, end);

@@ -193,7 +193,8 @@ fn event_destinations(
     context: &ApplyContext<'_, '_>,
     command: &DropEvents,
 ) -> Result<BTreeSet<DestinationNo>, StoreError> {
-    let (partition, tenant) = (command.partition, command.tenant);
+    let partition = command.partition;
+    let tenant = command.tenant;
     let backfilled = tables::get(context.txn, &BackfillWatermarkKey { partition, tenant })?;
     let BackfillWatermark(changed_before) = backfilled.unwrap_or_default();
     let mut all: BTreeSet<_> = command.destinations.iter().copied().collect();

@@ -92,7 +92,8 @@ fn drop_row(
     command: &DropRequests,
     row: &RequestRow,
 ) -> Result<bool, StoreError> {
-    let (partition, tenant) = (command.partition, row.tenant);
+    let partition = command.partition;
+    let tenant = row.tenant;
     match &row.id {
         RequestRowId::Replay(request_id) => {
             let key = ReplayKey {

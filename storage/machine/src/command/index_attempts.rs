@@ -84,7 +84,8 @@ fn scan_attempts(
         all: true,
         ..AttemptScan::default()
     };
-    let (mut rows, mut bytes) = (0, 0);
+    let mut rows = 0;
+    let mut bytes = 0;
     tables::scan(context.txn, range, |key: AttemptKey, record| {
         // An attempt record includes the receiver's response and can be large, so limit the step by bytes as well as by
         // rows.

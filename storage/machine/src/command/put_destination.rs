@@ -106,7 +106,8 @@ pub(super) fn handle(
         }
     }
 
-    let (number, version) = (DestinationNo(tenant.next_destination), tenant.first_version());
+    let number = DestinationNo(tenant.next_destination);
+    let version = tenant.first_version();
     let shard = ShardId::for_destination(partition, &command.id);
     let name = DestinationNameKey {
         partition,

@@ -116,7 +116,8 @@ pub(super) fn create(
     destination: DestinationNo,
     command: &PutRoute,
 ) -> Route {
-    let (number, version) = (RouteNo(tenant.next_route), tenant.first_version());
+    let number = RouteNo(tenant.next_route);
+    let version = tenant.first_version();
     let route = Route {
         id: command.id.clone(),
         number,

@@ -80,7 +80,8 @@ pub(super) fn handle(
 
     let partition = Partition::for_tenant(&command.id);
     let next = cluster::next_tenant(context.txn, partition)?;
-    let (number, version) = (next.number, next.spent_version + 1);
+    let number = next.number;
+    let version = next.spent_version + 1;
     tables::put(
         context.txn,
         &NextTenantKey { partition },

@@ -83,9 +83,10 @@ fn record_attempt(
         return Ok(RecordResult::Late);
     }
     if step == DeliveryTransition::Cancel {
-        match attempt.verdict == Verdict::Exclude {
-            true => delivery.filtering = FilteringState::Excluded,
-            false => delivery.cancelled_by_transform = true,
+        if attempt.verdict == Verdict::Exclude {
+            delivery.filtering = FilteringState::Excluded
+        } else {
+            delivery.cancelled_by_transform = true
         }
         lifecycle::cancel(context, target, key, delivery)?;
         return Ok(RecordResult::Effective);

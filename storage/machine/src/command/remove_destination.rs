@@ -89,7 +89,8 @@ pub(super) fn handle(
             command.actor.as_ref(),
         );
     }
-    let (request_id, actor) = (command.request_id.as_str(), command.actor.as_ref());
+    let request_id = command.request_id.as_str();
+    let actor = command.actor.as_ref();
     remove(context, &mut tenant, &mut destination, request_id, actor);
     start_cancelling(context, &tenant, &destination, request_id, actor);
     context.put_tenant(partition, &tenant);

@@ -62,7 +62,8 @@ pub(super) fn handle(
     if !job.state.is_finished() && job.state != desired {
         let before = job.clone();
         job.state = desired;
-        let (actor, request_id) = (command.actor.as_ref(), &command.request_id);
+        let actor = command.actor.as_ref();
+        let request_id = &command.request_id;
         jobs::record_pause_or_resume(context, &key, (&before, &job), actor, request_id)?;
         jobs::put(context, &key, &job);
     }

@@ -173,7 +173,8 @@ pub(super) fn handle(context: &mut ApplyContext<'_, '_>, command: &StartJob) -> 
     } else if job.kind == JobKind::Retry && command.follow {
         recovery::track_queued(context, &key, &mut job)?;
     }
-    let (actor, request_id) = (command.actor.as_ref(), command.request_id.as_str());
+    let actor = command.actor.as_ref();
+    let request_id = command.request_id.as_str();
     jobs::record_start_or_end(context, &key, &job, actor, request_id)?;
     context.advance_clock();
     // A job with nothing to do ends immediately, with two exceptions. A backfill still runs, so that it reports why it
@@ -208,13 +209,14 @@ fn count_covered_deliveries(
         destination,
     };
     let countable = command.cause.is_none() || context.cause_counting()?.done;
-    Ok(match countable {
-        true => Some(
+    Ok(if countable {
+        Some(
             context
                 .tally
                 .dead_letter_count(context.txn, &counts, command.cause)?,
-        ),
-        false => None,
+        )
+    } else {
+        None
     })
 }
 

@@ -103,9 +103,10 @@ pub(super) fn handle(
     };
     let named = !command.request_id.is_empty();
     if named && let Some(replay) = tables::get(context.txn, &key)? {
-        return Ok(match replay.content_hash == command.content_hash {
-            true => Response::Replay(replay.results),
-            false => reject::already_exists("request", &command.request_id),
+        return Ok(if replay.content_hash == command.content_hash {
+            Response::Replay(replay.results)
+        } else {
+            reject::already_exists("request", &command.request_id)
         });
     }
     if command.deliveries.len() > limits::COMMAND_REPLAYS_MAX {

@@ -87,9 +87,10 @@ pub(super) fn handle(
         tenant: tenant.number,
         destination: destination.number,
     };
-    let dead = match releases_held {
-        true => dead_letter_keys(context.txn, &destination_key)?,
-        false => Vec::new(),
+    let dead = if releases_held {
+        dead_letter_keys(context.txn, &destination_key)?
+    } else {
+        Vec::new()
     };
     if dead.len() > DEAD_LETTERS_MAX {
         let limit = u64::try_from(DEAD_LETTERS_MAX).unwrap_or(u64::MAX);

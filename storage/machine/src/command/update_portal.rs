@@ -123,9 +123,10 @@ impl UpdatePortal {
             logo: self.logo.clone().or(current.logo.filter(|_| !self.logo_reset)),
             accent: self.accent.clone().unwrap_or(current.accent),
             theme: self.theme.unwrap_or(current.theme),
-            kinds: match self.kinds_reset || !self.kinds.is_empty() {
-                true => self.kinds.clone(),
-                false => current.kinds,
+            kinds: if self.kinds_reset || !self.kinds.is_empty() {
+                self.kinds.clone()
+            } else {
+                current.kinds
             },
             filters: self.filters.unwrap_or(current.filters),
             transforms: self.transforms.unwrap_or(current.transforms),

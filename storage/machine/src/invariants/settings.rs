@@ -328,7 +328,8 @@ pub(super) fn check_versions_increase(
     before: &dyn StoreReader,
     after: &dyn StoreReader,
 ) -> Result<(), StoreError> {
-    let (then, now) = (versions_by_name(before)?, versions_by_name(after)?);
+    let then = versions_by_name(before)?;
+    let now = versions_by_name(after)?;
     for (name, (was, old)) in then {
         let Some((is, new)) = now.get(&name) else {
             continue;

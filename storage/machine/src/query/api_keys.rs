@@ -93,6 +93,7 @@ fn first_retained_key(now: Timestamp) -> Vec<u8> {
 
 /// Returns the key range of the expired records of denied requests.
 pub(crate) fn expired_denials_range(now: Timestamp) -> Option<(Vec<u8>, Vec<u8>)> {
-    let (start, end) = (vec![DENIED_TAG], first_retained_key(now));
+    let start = vec![DENIED_TAG];
+    let end = first_retained_key(now);
     (start < end).then_some((start, end))
 }

@@ -298,9 +298,10 @@ pub fn list(
 ) -> Result<Page<AttemptRecord>, StoreError> {
     let mut builder = PageBuilder::new(budget);
     let destination = filter.scannable_destination();
-    let coverage = match filter.is_indexed() {
-        true => tables::get(read, &IndexCoverageKey {})?,
-        false => None,
+    let coverage = if filter.is_indexed() {
+        tables::get(read, &IndexCoverageKey {})?
+    } else {
+        None
     };
     for day in days_to_scan(read, filter, direction, from)? {
         if builder.is_exhausted() {
@@ -452,7 +453,8 @@ fn days_to_scan(
     else {
         return Ok(Vec::new());
     };
-    let (first, last) = (first.max(filter.since.day()), last.min(filter.until.day()));
+    let first = first.max(filter.since.day());
+    let last = last.min(filter.until.day());
     let cursor_day = from
         .and_then(<[u8]>::first_chunk)
         .map(|day| u32::from_be_bytes(*day));

@@ -216,7 +216,8 @@ pub fn histogram(
             .collect(),
         next: None,
     };
-    let (mut scanned, mut last) = (0, None);
+    let mut scanned = 0;
+    let mut last = None;
     tables::scan(
         read,
         range_after_cursor(range, from),

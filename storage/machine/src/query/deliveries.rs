@@ -264,9 +264,10 @@ fn scan_tenant(
                     "an event lists this delivery, but the delivery's row is missing",
                 )
             })?;
-            let found = match filter.matches_state(&delivery) {
-                true => filter.row_if_type_matches(key, delivery, Some(&event)),
-                false => None,
+            let found = if filter.matches_state(&delivery) {
+                filter.row_if_type_matches(key, delivery, Some(&event))
+            } else {
+                None
             };
             builder.record_row([event_key, &index.to_be_bytes()].concat(), found);
         }

@@ -172,9 +172,10 @@ pub fn load_for_dispatch(
         Some(by) => tables::get(read, &TransformResultKey::for_attempt(&key, by))?,
         None => None,
     };
-    let working_key = match event.new.payload.is_sealed() {
-        true => working_keys::get(read, &key)?,
-        false => None,
+    let working_key = if event.new.payload.is_sealed() {
+        working_keys::get(read, &key)?
+    } else {
+        None
     };
     Ok(Some(DueDelivery {
         transformed,

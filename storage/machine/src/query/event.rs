@@ -143,9 +143,12 @@ fn blocking_event(
     delivery: &Delivery,
 ) -> Result<Option<EventId>, StoreError> {
     let waits = delivery.state == DeliveryState::Scheduled { due: NEVER };
-    let Some(group) = delivery.order_group.filter(|_| waits) else {
+    let Some(group) = delivery.order_group else {
         return Ok(None);
     };
+    if !waits {
+        return Ok(None);
+    }
     let first = ordering::current_head(read, key, group)?;
     Ok(first.map(|seq| EventId {
         partition: key.partition,

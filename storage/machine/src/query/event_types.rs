@@ -43,7 +43,9 @@ pub fn documents(read: &dyn StoreReader, name: &EventType) -> Result<TypeDocumen
 /// Returns the types of a tenant's newest events. Payloads are neither copied nor decompressed.
 pub fn recent_types(read: &dyn StoreReader, tenant: &Tenant) -> Result<BTreeSet<EventType>, StoreError> {
     let range = KeyRange::prefix(&prefix(&[&Partition::for_tenant(&tenant.id), &tenant.number])).descending();
-    let (mut types, mut events, mut bytes) = (BTreeSet::new(), 0, 0);
+    let mut types = BTreeSet::new();
+    let mut events = 0;
+    let mut bytes = 0;
     read.scan(EventKey::TABLE, range, &mut |key, row| {
         types.insert(decode_event_type(row).map_err(|error| unreadable_error(EventKey::TABLE, key, &error))?);
         events += 1;

@@ -174,9 +174,10 @@ pub fn list<T>(
             (true, Some(outcome)) => outcome.matches_event(read, &event, builder)?,
             (is_taken, _) => is_taken,
         };
-        Ok(match matches_type {
-            true => to_row(event).map_or(MatchResult::PageFull, MatchResult::Row),
-            false => MatchResult::NoMatch,
+        Ok(if matches_type {
+            to_row(event).map_or(MatchResult::PageFull, MatchResult::Row)
+        } else {
+            MatchResult::NoMatch
         })
     };
     let hashes = filter.term_hashes();
@@ -241,9 +242,10 @@ fn split_at_index_start(
     // attributes can therefore use the index for the whole range.
     let has_attributes =
         !filter.attributes.is_empty() || matches!(filter.query, Some(SearchQuery::Attributes(_)));
-    let from = match has_attributes {
-        true => 0,
-        false => tables::get(read, &IndexCoverageKey {})?.map_or(u64::MAX, |coverage| coverage.events_from),
+    let from = if has_attributes {
+        0
+    } else {
+        tables::get(read, &IndexCoverageKey {})?.map_or(u64::MAX, |coverage| coverage.events_from)
     };
     let from = prefix(&[&tenant_key.0, &tenant_key.1, &from]);
     let before = KeyRange {
@@ -375,7 +377,8 @@ pub(crate) fn first_event_since<T>(
     };
     // Invariant: all events below `low` were accepted before `time`, and all events from `high` on were accepted at or
     // after `time`.
-    let (mut low, mut high) = (first.index, last.index.saturating_add(1));
+    let mut low = first.index;
+    let mut high = last.index.saturating_add(1);
     while low < high {
         let middle = low + (high - low) / 2;
         let range = KeyRange {

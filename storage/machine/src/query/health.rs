@@ -125,7 +125,8 @@ fn read_all_recent_counts(
     keys: impl Iterator<Item = CounterKey>,
     now: Timestamp,
 ) -> Result<BTreeMap<CounterKey, AttemptCounters>, StoreError> {
-    let (since, until) = (now.minus(HEALTH_WINDOW), now.plus(MINUTE));
+    let since = now.minus(HEALTH_WINDOW);
+    let until = now.plus(MINUTE);
     let ranges = keys.flat_map(|(partition, tenant, number)| {
         (since.hour()..=until.hour()).map(move |hour| {
             let mut range = KeyRange::prefix(&prefix(&[&hour, &partition, &tenant, &number]));

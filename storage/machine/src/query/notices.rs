@@ -153,7 +153,8 @@ pub fn expiring_certificates(
 ) -> Result<Vec<Notice>, StoreError> {
     let mut found = Vec::new();
     for key in certificate_warnings::list_pending(read, now.plus(limits::CERTIFICATE_WARNING), limit)? {
-        let (destination_ref, expires) = ((key.partition, key.tenant, key.destination), key.expires);
+        let destination_ref = (key.partition, key.tenant, key.destination);
+        let expires = key.expires;
         found.extend(
             resolve_destination(read, destination_ref)?.map(|(tenant, destination)| Notice {
                 tenant,

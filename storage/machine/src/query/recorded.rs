@@ -159,9 +159,10 @@ fn list_indexed(
                 let record = key.attempt_key(attempt);
                 // A missing attempt record is skipped. Retention works in steps, so it may have deleted the record
                 // before this index row.
-                let record = match at_any_time.may_match(record.seq, record.destination) {
-                    true => tables::get(read, &record)?.filter(|record| at_any_time.matches(record)),
-                    false => None,
+                let record = if at_any_time.may_match(record.seq, record.destination) {
+                    tables::get(read, &record)?.filter(|record| at_any_time.matches(record))
+                } else {
+                    None
                 };
                 let record = match record {
                     Some(record)

@@ -155,9 +155,12 @@ pub fn count_deliveries(
             tables::scan(
                 read,
                 range,
-                |destination_key: DestinationKey, row: Destination| match is_included(&row) {
-                    true => counter.count_destination(&destination_key),
-                    false => Ok(continue_if(true)),
+                |destination_key: DestinationKey, row: Destination| {
+                    if is_included(&row) {
+                        counter.count_destination(&destination_key)
+                    } else {
+                        Ok(continue_if(true))
+                    }
                 },
             )?;
         }
@@ -249,7 +252,8 @@ pub fn find_skipped_range(
     };
     let mut range = delivery_range(&destination_key, &window);
     range.start = range.start.max(successor_key(&cursor_key.encode()));
-    let (mut to, mut scanned) = (job.cursor, 0);
+    let mut to = job.cursor;
+    let mut scanned = 0;
     tables::scan(read, range, |key: DeliveryKey, row: Delivery| {
         if scanned >= reads || is_selected(&window, &row) {
             return Ok(continue_if(false));
@@ -280,7 +284,8 @@ pub fn count_waiting(
         ]),
         ..KeyRange::prefix(&queue_prefix)
     };
-    let (mut found, mut scanned) = (0, 0);
+    let mut found = 0;
+    let mut scanned = 0;
     tables::scan_keys(read, range, |row: DueKey| {
         scanned += 1;
         if scanned > reads {

@@ -74,7 +74,10 @@ pub fn scan_minutes(
                 Ok(tables::continue_if(!ended))
             },
         )?;
-        if let Some(start) = prefix_end(&prefix(&[&hour])).filter(|_| !ended && hour < until.hour()) {
+        if let Some(start) = prefix_end(&prefix(&[&hour]))
+            && !ended
+            && hour < until.hour()
+        {
             // Seek to the next hour that has counters. Hours without attempts have no rows, so one seek skips them all.
             let later = KeyRange {
                 start,

@@ -79,7 +79,8 @@ pub(crate) fn delete(txn: &mut Txn<'_>, partition: Partition, tenant: TenantNo) 
         destination: DestinationNo(destination),
         version,
     };
-    let (start, end) = (bound(0, 0).encode(), bound(u32::MAX, u64::MAX).encode());
+    let start = bound(0, 0).encode();
+    let end = bound(u32::MAX, u64::MAX).encode();
     let range = KeyRange {
         start: start.clone(),
         end: Some(end.clone()),

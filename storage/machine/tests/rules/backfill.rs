@@ -173,7 +173,8 @@ fn repeated_step_appends_destination_once() {
     machine.run(Command::AdvanceBackfill(step.clone()));
     machine.run(Command::AdvanceBackfill(step));
 
-    let (job, new) = (newest_job(&machine), event(&machine, 0).unwrap().new);
+    let job = newest_job(&machine);
+    let new = event(&machine, 0).unwrap().new;
     assert_eq!(new.destinations, [first.destination, job.destination]);
     assert_eq!(new.filter_error(job.destination), Some("it failed"));
     assert_eq!((job.state, job.taken, job.passed), (JobState::Running, 1, 0));

@@ -165,11 +165,9 @@ fn command_name(command: &Command) -> &'static str {
 
 #[test]
 fn command_encoding_is_stable() {
-    let (machine, stored, with_jobs) = (
-        machine_with_basic_rows(),
-        machine_after_retention(),
-        machine_with_jobs(),
-    );
+    let machine = machine_with_basic_rows();
+    let stored = machine_after_retention();
+    let with_jobs = machine_with_jobs();
     let mut kinds = Vec::new();
     let commands_of = |machine: &TestMachine| -> Vec<Command> {
         let batches = machine.entries.iter().flat_map(|entry| &entry.batches);
@@ -257,7 +255,8 @@ fn response_encoding_is_stable() {
             position: 3,
         },
     };
-    let (kind, id) = ("tenant".to_owned(), "acme".to_owned());
+    let kind = "tenant".to_owned();
+    let id = "acme".to_owned();
     let rejections = [
         Rejection::AlreadyInitialised,
         Rejection::AlreadyExists {

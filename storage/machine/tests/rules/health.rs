@@ -80,7 +80,8 @@ fn evaluate_health(machine: &TestMachine) -> (Health, Reason, LatestAttempts) {
     let tenant = tenant(machine);
     let hook = query::config::destination(&machine.store, &tenant, &"hook".parse().unwrap());
     let partition = Partition::for_tenant(&tenant.id);
-    let (hook, now) = (hook.unwrap().unwrap(), machine.time);
+    let hook = hook.unwrap().unwrap();
+    let now = machine.time;
     let inputs = query::health::read_inputs(&machine.store, partition, tenant.number, &hook, now).unwrap();
     let (health, reason) = inputs.evaluate();
     (health, reason, inputs.latest)

@@ -58,7 +58,8 @@ fn hints_find_same_notices_without_full_scan() {
     );
     let batch = machine.batch(vec![samples::record_attempts(vec![failed])]);
     let hints = machine.apply(vec![batch]).hints;
-    let (mut hinted, mut scanned) = (NoticeCandidates::default(), NoticeCandidates::default());
+    let mut hinted = NoticeCandidates::default();
+    let mut scanned = NoticeCandidates::default();
     for hint in hints {
         if let Hint::Health {
             destination: destination_ref,

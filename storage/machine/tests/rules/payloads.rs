@@ -207,7 +207,8 @@ fn transform_result_is_kept_until_retransform() {
 #[test]
 fn erasure_covers_batch_and_in_flight_responses() {
     let mut machine = machine_in_format(FORMAT_V2);
-    let (neighbour, key) = (publish(&mut machine), publish_private(&mut machine)[0]);
+    let neighbour = publish(&mut machine);
+    let key = publish_private(&mut machine)[0];
     let mut first = rejected_attempt(&machine, neighbour, "other");
     first.observed.excerpt = "SECRET".into();
     let exchange = BatchExchange {

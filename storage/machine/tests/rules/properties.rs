@@ -226,7 +226,8 @@ proptest! {
 #[test]
 fn random_backfills_send_and_skip_events() {
     let mut runner = TestRunner::deterministic();
-    let (mut sent, mut skipped) = (0, 0);
+    let mut sent = 0;
+    let mut skipped = 0;
     for _ in 0..12 {
         let (machine, _) =
             generator::backfills::run_ops(&arb_ops(160).new_tree(&mut runner).unwrap().current());
@@ -264,9 +265,12 @@ fn recent_applied_requests(machine: &TestMachine, applied: &[ApplyResult]) -> Ve
             }
             for (command, response) in batch.commands.iter().zip(&responses.responses) {
                 let request = samples::request_identity(command);
-                let Some(request) = request.filter(|_| !matches!(response, Response::Rejected(_))) else {
+                let Some(request) = request else {
                     continue;
                 };
+                if matches!(response, Response::Rejected(_)) {
+                    continue;
+                }
                 let since = *first_times.entry(request).or_insert(clock);
                 if machine.clock().since(since) < Span::DAY {
                     found.push((command.clone(), response.clone()));

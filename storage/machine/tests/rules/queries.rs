@@ -145,7 +145,8 @@ fn destination_attempts_paginate_across_days() {
         machine.time = start.plus(Span(u64::try_from(index).unwrap() * Span::DAY.0 / 2));
         record_attempt(&mut machine, key, Outcome::Delivered, Verdict::Settle);
     }
-    let (acme, hook) = (tenant(&machine, "acme"), hook_destination(&machine));
+    let acme = tenant(&machine, "acme");
+    let hook = hook_destination(&machine);
     let starts = |since: Timestamp, until: Timestamp, direction: Direction| {
         let filter = query::attempts::AttemptFilter {
             destination: Some(hook.number),
@@ -261,7 +262,8 @@ fn foreign_cursor_leaks_no_rows() {
             Verdict::DeadLetter(DeathReason::Permanent),
         );
     }
-    let (acme, globex) = (tenant(&machine, "acme"), tenant(&machine, "globex"));
+    let acme = tenant(&machine, "acme");
+    let globex = tenant(&machine, "globex");
     let list = |tenant: &Tenant, from: Option<&[u8]>| {
         query::dead_letters::list(
             &machine.store,

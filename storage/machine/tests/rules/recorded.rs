@@ -56,7 +56,8 @@ fn read_from_cursor(
     from: Option<Vec<u8>>,
     rows: usize,
 ) -> (Vec<AttemptRecord>, Vec<u8>) {
-    let (mut found, mut from) = (Vec::new(), from);
+    let mut found = Vec::new();
+    let mut from = from;
     let applied = LogIndex(u64::try_from(machine.entries.len()).unwrap());
     loop {
         let mut budget = PageBudget { rows, reads: 1000 };
@@ -86,7 +87,8 @@ fn delivery_keys(records: &[AttemptRecord]) -> Vec<DeliveryKey> {
 fn attempts_are_listed_in_recording_order() {
     let mut machine = machine_with_route();
     machine.run(samples::raise_format());
-    let (slow, quick) = (publish(&mut machine), publish(&mut machine));
+    let slow = publish(&mut machine);
+    let quick = publish(&mut machine);
     let started_at = machine.time;
     machine.time = started_at.plus(Span::from_secs(5));
     let (_, from) = read_from_cursor(&machine, &AttemptFilter::default(), None, 10);
@@ -132,7 +134,8 @@ fn any_page_size_lists_each_attempt_once() {
 #[test]
 fn adjacent_time_ranges_list_each_attempt_once() {
     let mut machine = machine_with_route();
-    let (mut expected, mut timestamps) = (Vec::new(), Vec::new());
+    let mut expected = Vec::new();
+    let mut timestamps = Vec::new();
     for number in 0..8 {
         if number == 3 {
             machine.run(samples::raise_format());
@@ -164,7 +167,8 @@ fn adjacent_time_ranges_list_each_attempt_once() {
 fn filter_narrows_tailed_attempts() {
     let mut machine = machine_with_route();
     machine.run(samples::raise_format());
-    let (good, bad) = (publish(&mut machine), publish(&mut machine));
+    let good = publish(&mut machine);
+    let bad = publish(&mut machine);
     let now = machine.time;
     deliver(&mut machine, &[good], now);
     let outcome = samples::failed_outcome(FailureClass::Permanent, Cause::Auth);

@@ -46,7 +46,8 @@ fn start_recovery(machine: &mut TestMachine, waiting: u64) {
 
 fn run_job_to_end(machine: &mut TestMachine) -> Job {
     while newest_job(machine).state == JobState::Running {
-        let (tenant, job) = (tenant(machine), newest_job(machine));
+        let tenant = tenant(machine);
+        let job = newest_job(machine);
         machine.run(Command::AdvanceJob(AdvanceJob {
             partition: Partition::for_tenant(&tenant.id),
             tenant: tenant.number,

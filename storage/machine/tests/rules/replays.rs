@@ -41,12 +41,13 @@ fn machine_with_events(events: usize) -> (TestMachine, (Partition, TenantNo), Ve
         .collect();
     for chunk in keys.chunks(256) {
         let attempts = chunk.iter().map(|key| {
-            let (outcome, verdict) = match Some(key) == keys.last() {
-                true => (
+            let (outcome, verdict) = if Some(key) == keys.last() {
+                (
                     samples::failed_outcome(FailureClass::Permanent, Cause::Auth),
                     Verdict::DeadLetter(DeathReason::Permanent),
-                ),
-                false => (Outcome::Delivered, Verdict::Settle),
+                )
+            } else {
+                (Outcome::Delivered, Verdict::Settle)
             };
             samples::attempt(&machine.store, *key, machine.time, outcome, verdict)
         });
@@ -74,7 +75,8 @@ fn resumed_count_matches_single_pass() {
     let whole =
         replays::count_deliveries(read, tenant_key, None, replay_selection(true), 4, None, 1000).unwrap();
     let mut pieces = vec![StateCounts::default(); 4];
-    let (mut calls, mut next) = (0, None);
+    let mut calls = 0;
+    let mut next = None;
     loop {
         let piece = replays::count_deliveries(
             read,

@@ -166,7 +166,9 @@ fn unexpired_rows_are_never_deleted() {
     let keys = publish(&mut machine, "acme", 2);
     dead_letter(&mut machine, &keys[..1]);
     deliver(&mut machine, &keys[1..]);
-    let (partition, tenant, died) = (keys[0].partition, keys[0].tenant, machine.time);
+    let partition = keys[0].partition;
+    let tenant = keys[0].tenant;
+    let died = machine.time;
     let bucket = |rows, bucket| {
         Command::DropBuckets(DropBuckets {
             partition,

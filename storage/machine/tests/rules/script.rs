@@ -248,11 +248,12 @@ impl ScenarioRunner {
                 actor: None,
             }),
             "count" => Command::CountCauses(CountCauses {
-                from: match args.positional.contains(&"stale") {
-                    true => Bytes::from_static(b"elsewhere"),
-                    false => query::dead_letters::counting_cursor(&self.machine.store)
+                from: if args.positional.contains(&"stale") {
+                    Bytes::from_static(b"elsewhere")
+                } else {
+                    query::dead_letters::counting_cursor(&self.machine.store)
                         .unwrap()
-                        .unwrap_or_default(),
+                        .unwrap_or_default()
                 },
                 read_max: args.required_u32("read"),
             }),

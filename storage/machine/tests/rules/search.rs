@@ -109,7 +109,8 @@ fn rare_failure_search_needs_no_extra_reads() {
         (page.unwrap().rows.len(), 1000 - budget.reads)
     };
 
-    let (frequent, none) = (spent(Cause::Auth), spent(Cause::Throttle));
+    let frequent = spent(Cause::Auth);
+    let none = spent(Cause::Throttle);
 
     assert_eq!((frequent.0, none.0), (6, 0));
     assert!(none.1 < frequent.1, "{none:?} and {frequent:?}");

@@ -9,7 +9,8 @@ use crate::test_machine::TestMachine;
 
 /// Runs the leader's maintenance queries once, and returns the commands that they suggest for deleting expired rows.
 pub(crate) fn proposed_commands(machine: &TestMachine) -> Vec<Command> {
-    let (read, now) = (&machine.store, machine.time.max(machine.clock()));
+    let read = &machine.store;
+    let now = machine.time.max(machine.clock());
     let retentions = upkeep::tenant_retentions(read).unwrap();
     let mut found = Vec::new();
     let letters = upkeep::expired_dead_letters::find_expired(read, &retentions, now).unwrap();

@@ -49,9 +49,10 @@ fn scan_range_rows(read: &dyn StoreReader, table: Table, ranges: &[KeyRange], li
     let mut found = Vec::new();
     read.scan_ranges(table, ranges, &mut |key, value| {
         found.push((key.to_vec(), value.to_vec()));
-        Ok(match found.len() < limit {
-            true => ControlFlow::Continue(()),
-            false => ControlFlow::Break(()),
+        Ok(if found.len() < limit {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
         })
     })
     .unwrap();
@@ -85,7 +86,8 @@ impl TestRng {
     }
 
     fn random_change(&mut self) -> WriteOp {
-        let (table, key) = (self.random_table(), self.random_key());
+        let table = self.random_table();
+        let key = self.random_key();
         match self.next_below(10) {
             0..=5 => put(table, key, self.next_below(1000).to_string()),
             6..=8 => WriteOp::Delete { table, key },
@@ -190,14 +192,17 @@ fn random_operations_match_memory_store() {
         }
         let view = store.view();
         for _ in 0..20 {
-            let (table, range, key) = (rng.random_table(), rng.random_range(), rng.random_key());
+            let table = rng.random_table();
+            let range = rng.random_range();
+            let key = rng.random_key();
             assert_eq!(
                 scan_rows(&view, table, range.clone()),
                 scan_rows(&map, table, range),
                 "round {round}"
             );
             assert_eq!(view.get(table, &key).unwrap(), map.get(table, &key).unwrap());
-            let (ranges, limit) = (rng.random_ranges(), 1 + rng.next_below(30));
+            let ranges = rng.random_ranges();
+            let limit = 1 + rng.next_below(30);
             assert_eq!(
                 scan_range_rows(&view, table, &ranges, limit),
                 scan_range_rows(&map, table, &ranges, limit),
@@ -433,7 +438,8 @@ fn second_scan_skips_tombstones() {
         counts.metric(PerfMetric::InternalDeleteSkippedCount)
     };
 
-    let (first, second) = (skipped(), skipped());
+    let first = skipped();
+    let second = skipped();
 
     assert!(first >= 19_900, "{first}");
     assert!(second < 100, "{second}");

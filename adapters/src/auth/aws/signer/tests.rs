@@ -70,10 +70,8 @@ fn invalid_fields(config: &ValidatedConfig, region: &str) -> Vec<String> {
 #[test]
 fn uses_aws_sts_unless_endpoint_is_custom() {
     let key = json!({ "access_key_id": "AKIA", "secret_access_key": "wJalrXUtnFEMI" });
-    let (config, net) = (
-        test_config(&json!({ "role": ROLE.example }), &key),
-        test_network(),
-    );
+    let config = test_config(&json!({ "role": ROLE.example }), &key);
+    let net = test_network();
     let sts = |host: &str, region| {
         let request = sts_request(&config, region, &format!("https://{host}/"), &net);
         request.unwrap().url.host_str().unwrap().to_owned()
@@ -181,7 +179,8 @@ fn region_cannot_select_customer_host() {
 #[test]
 fn rejects_settings_of_other_auth_method() {
     let certificate = include_str!("../../../../tests/keys/certificate.pem");
-    let (authentication, role) = ("web_identity", ROLE.example);
+    let authentication = "web_identity";
+    let role = ROLE.example;
     for (settings, fields) in [
         (json!({}), "credential.access_key_id credential.secret_access_key"),
         (

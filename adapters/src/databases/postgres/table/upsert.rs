@@ -67,9 +67,10 @@ impl BatchInsert<'_> {
         // Compare bytes, because some collations order digits as numbers, or `aa` after `z`.
         let [old, new] = ["stored", "excluded"].map(|row| {
             let id = format!("{row}.{}", quoted(&key.id_column));
-            match schema.encoding(&key.id_column) == ParameterEncoding::Bytes {
-                true => id,
-                false => format!("convert_to({id}::text, 'UTF8')"),
+            if schema.encoding(&key.id_column) == ParameterEncoding::Bytes {
+                id
+            } else {
+                format!("convert_to({id}::text, 'UTF8')")
             }
         });
         format!(

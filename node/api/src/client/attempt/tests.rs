@@ -197,7 +197,8 @@ async fn oversized_request_is_not_sent() {
 async fn brief_retry_mode_stops_after_long_wait() {
     let brief = client(&["127.0.0.1:1".to_owned()], 10_000, Patience::Brief);
     let whole = client(&["127.0.0.1:1".to_owned()], 10_000, Patience::Whole);
-    let (soon, long) = (Duration::from_millis(200), Duration::from_millis(4_800));
+    let soon = Duration::from_millis(200);
+    let long = Duration::from_millis(4_800);
 
     assert!(brief.should_start_next_round(1, true, soon));
     assert!(!brief.should_start_next_round(1, true, long));

@@ -49,9 +49,10 @@ impl SvixCopier<'_> {
         bar: &ProgressBar,
     ) -> Result<(), CliError> {
         let existing = history::list_event_types(self.client).await?;
-        let deleted = match types.iter().all(|item| existing.contains(&item.name)) {
-            true => BTreeSet::new(),
-            false => history::deleted_event_types(self.client, self.deleted).await?,
+        let deleted = if types.iter().all(|item| existing.contains(&item.name)) {
+            BTreeSet::new()
+        } else {
+            history::deleted_event_types(self.client, self.deleted).await?
         };
         for item in types {
             let mut entry = ReportEntry::new(

@@ -131,7 +131,8 @@ impl EndpointPlanner {
         from: &Endpoint,
         details: &EndpointDetails,
     ) -> EndpointPlan {
-        let (mut blockers, mut omissions) = (Vec::new(), Vec::new());
+        let mut blockers = Vec::new();
+        let mut omissions = Vec::new();
         blockers.extend(uid_problem(
             "the application's UID",
             application.uid.as_deref(),
@@ -282,9 +283,12 @@ fn split_login(text: &str) -> (String, Option<String>) {
 
 fn convert_transform(details: &EndpointDetails, blockers: &mut Vec<String>) -> String {
     let from = &details.transformation;
-    let Some(code) = from.code.as_ref().filter(|_| from.enabled) else {
+    let Some(code) = from.code.as_ref() else {
         return String::new();
     };
+    if !from.enabled {
+        return String::new();
+    }
     if from
         .variables
         .as_ref()

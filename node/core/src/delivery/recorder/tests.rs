@@ -66,7 +66,8 @@ fn next_proposal(pending: &mut PendingAttempts, now: Instant) -> Option<(Vec<u64
 
 #[test]
 fn batch_window_starts_at_first_attempt() {
-    let (mut pending, now) = (PendingAttempts::default(), Instant::now());
+    let mut pending = PendingAttempts::default();
+    let now = Instant::now();
 
     pending.add(attempts(0..1), ProposalUrgency::CanWait, now);
     pending.add(attempts(1..3), ProposalUrgency::CanWait, now + BATCH_WINDOW / 2);
@@ -81,7 +82,8 @@ fn batch_window_starts_at_first_attempt() {
 
 #[test]
 fn proposes_urgent_attempts_at_once_in_order() {
-    let (mut pending, now) = (PendingAttempts::default(), Instant::now());
+    let mut pending = PendingAttempts::default();
+    let now = Instant::now();
     pending.add(attempts(0..1), ProposalUrgency::CanWait, now);
 
     pending.add(attempts(1..2), ProposalUrgency::Now, now);
@@ -101,7 +103,8 @@ fn proposes_urgent_attempts_at_once_in_order() {
 
 #[test]
 fn urgent_mode_flushes_node_and_leader() {
-    let (mut pending, now) = (PendingAttempts::default(), Instant::now());
+    let mut pending = PendingAttempts::default();
+    let now = Instant::now();
     pending.add(attempts(0..1), ProposalUrgency::CanWait, now);
     assert!(next_proposal(&mut pending, now + BATCH_WINDOW).is_some());
 
@@ -121,7 +124,8 @@ fn urgent_mode_flushes_node_and_leader() {
 
 #[test]
 fn full_proposals_skip_wait_up_to_limit() {
-    let (mut pending, now) = (PendingAttempts::default(), Instant::now());
+    let mut pending = PendingAttempts::default();
+    let now = Instant::now();
 
     pending.add(attempts(0..10_000), ProposalUrgency::CanWait, now);
 

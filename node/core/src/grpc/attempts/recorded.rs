@@ -64,12 +64,14 @@ pub(super) async fn list(
     loop {
         let polled_at = Instant::now();
         let query = {
-            let (filter, after) = (filter.clone(), after.clone());
+            let filter = filter.clone();
+            let after = after.clone();
             move |view: &dyn StoreReader, tenant: &Tenant| {
                 let end = AttemptsEnd::from_view(view, (Partition::for_tenant(&tenant.id), tenant.number))?;
-                let after = match from_now {
-                    true => Some(end.cursor(LogIndex(u64::MAX))),
-                    false => after.clone(),
+                let after = if from_now {
+                    Some(end.cursor(LogIndex(u64::MAX)))
+                } else {
+                    after.clone()
                 };
                 let found = find_page(&filter, view, tenant, rows, after.as_deref())?;
                 Ok((query::format(view)?, end, found))

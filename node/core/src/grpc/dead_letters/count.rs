@@ -115,7 +115,8 @@ impl CountCursor {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let (since, until) = (self.since.0.to_be_bytes(), self.until.0.to_be_bytes());
+        let since = self.since.0.to_be_bytes();
+        let until = self.until.0.to_be_bytes();
         [since.as_slice(), &until, &self.after].concat()
     }
 }

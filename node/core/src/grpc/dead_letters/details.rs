@@ -56,7 +56,8 @@ pub(in crate::grpc) async fn count_by_cause(
     let freshness = parse::freshness(request.consistency.as_ref())?;
     let parts = ["causes", &request.tenant, &request.destination];
     let page_request = PageRequest::parse(request.page_size, &request.page_token, &parts)?;
-    let (rows, after) = (page_request.rows, page_request.after.clone());
+    let rows = page_request.rows;
+    let after = page_request.after.clone();
     let query = move |view: &dyn StoreReader, tenant: &Tenant| {
         let number = match &destination {
             Some(id) => match config::destination(view, tenant, id)? {

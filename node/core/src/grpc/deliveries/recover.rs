@@ -87,7 +87,8 @@ pub(super) async fn start(
         .is_some_and(|since| since <= job.job.started);
     let mut resumed = false;
     if destination.state.is_on_hold() && was_held {
-        let (tenant, active) = (tenant.as_str(), DesiredState::Active);
+        let tenant = tenant.as_str();
+        let active = DesiredState::Active;
         let resuming =
             operations.set_destination_state(tenant, id.as_str(), active, request_id, actor, deadline);
         token = resuming.await.map_err(read_back_error)?.1;

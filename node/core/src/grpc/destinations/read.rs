@@ -110,7 +110,8 @@ impl DestinationsService {
             Some(text) => Some(text.parse().map_err(|_| ApiError::PageToken)?),
             None => None,
         };
-        let (rows, filter) = (page_request.rows, filter.clone());
+        let rows = page_request.rows;
+        let filter = filter.clone();
         let now = self.operations.replica().lease().state_now();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             // Limit the number of destinations that are read. If few of them match the filter, the page ends early.
@@ -140,7 +141,9 @@ impl DestinationsService {
         page_request: &PageRequest,
     ) -> Result<QueryResult<DestinationsPage>, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let (rows, filter, after) = (page_request.rows, filter.clone(), page_request.after.clone());
+        let rows = page_request.rows;
+        let filter = filter.clone();
+        let after = page_request.after.clone();
         let now = self.operations.replica().lease().state_now();
         let query = move |view: &dyn StoreReader| {
             let reads = limits::LIST_READS_MAX.max(rows + 1);

@@ -57,7 +57,8 @@ pub(super) async fn list(
     loop {
         let polled_at = Instant::now();
         let query = {
-            let (selection, after) = (selection.clone(), after.clone());
+            let selection = selection.clone();
+            let after = after.clone();
             move |view: &dyn StoreReader, tenant: &Tenant| {
                 read_events_page(view, tenant, &selection, after.as_deref())
             }
@@ -186,9 +187,10 @@ fn parse_patterns(input: &[String]) -> Result<Vec<Pattern>, ApiError> {
 fn parse_attributes(request: &ListEventsRequest) -> Result<BTreeMap<String, String>, ApiError> {
     let mut errors = Vec::new();
     validate_string_map("attributes", &request.attributes, &mut errors);
-    match errors.is_empty() {
-        true => Ok(request.attributes.clone()),
-        false => Err(ApiError::Invalid(errors)),
+    if errors.is_empty() {
+        Ok(request.attributes.clone())
+    } else {
+        Err(ApiError::Invalid(errors))
     }
 }
 
@@ -263,7 +265,8 @@ fn read_events_page(
         bytes += converted.as_ref().map_or(1, v1::Event::encoded_len);
         (is_first || bytes <= PAGE_BYTES_TARGET).then_some(converted)
     };
-    let (filter, direction) = (&selection.filter, selection.direction);
+    let filter = &selection.filter;
+    let direction = selection.direction;
     let page = events::list(view, tenant_key, filter, direction, after, &mut budget, show)?;
     let reached = match &page.next {
         Some(next) => events::cursor_time(view, tenant_key, next)?,
@@ -283,11 +286,10 @@ fn read_events_page(
 }
 
 fn convert_event(tenant: &TenantId, event: &Event, include_payloads: bool) -> ConvertedEvent {
-    let payload = match include_payloads {
-        true => {
-            convert::payload_bytes(&event.new.payload).ok_or_else(|| super::unreadable_error(event.id))?
-        }
-        false => Bytes::new(),
+    let payload = if include_payloads {
+        convert::payload_bytes(&event.new.payload).ok_or_else(|| super::unreadable_error(event.id))?
+    } else {
+        Bytes::new()
     };
     Ok(convert::event_to_proto(tenant, event, payload))
 }

@@ -79,7 +79,8 @@ impl ActiveBackups {
             files: files.collect(),
         };
         let (reads, mut was_read) = watch::channel(());
-        let (this, id) = (self.clone(), started.backup.clone());
+        let this = self.clone();
+        let id = started.backup.clone();
         self.lock().insert(
             id.clone(),
             OpenBackup {

@@ -37,9 +37,10 @@ pub(super) fn build(view: &dyn StoreReader, now: Timestamp) -> Result<PreviewRes
             let counts = counts::for_destination(view, partition, tenant, destination.number)?;
             let paused = destination.state.is_on_hold();
             preview.dead_letters += counts.dead;
-            match paused {
-                true => preview.deliveries_paused += counts.scheduled,
-                false => preview.deliveries += counts.scheduled,
+            if paused {
+                preview.deliveries_paused += counts.scheduled
+            } else {
+                preview.deliveries += counts.scheduled
             }
             if counts.scheduled > 0
                 && let Some(tenant) = config::tenant_by_number(view, partition, tenant)?

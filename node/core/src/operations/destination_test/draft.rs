@@ -68,14 +68,16 @@ impl ApiOperations {
         let found = self
             .query_tenant(Freshness::Linearizable, &tenant, number)
             .await?;
-        let (number, token) = (found.value, found.token);
+        let number = found.value;
+        let token = found.token;
         if self.replica().is_awaiting_resume() {
             return Err(ApiError::Restored);
         }
-        let named = Some(&event_type).filter(|_| !request.event_type.is_empty());
-        let example = match request.example {
-            true => Some(self.example_payload(Freshness::AtLeast(token), named).await?),
-            false => None,
+        let named = (!request.event_type.is_empty()).then_some(&event_type);
+        let example = if request.example {
+            Some(self.example_payload(Freshness::AtLeast(token), named).await?)
+        } else {
+            None
         };
         let now = self.replica().lease().wall_now();
         let event_id = format!("{TEST_ID_PREFIX}{:032x}", rand::random::<u128>());

@@ -46,9 +46,10 @@ pub(super) fn parse_json(text: &str) -> Result<Value, String> {
 
 /// Checks a description.
 pub(super) fn validate_description(text: String) -> Result<String, String> {
-    match text.len() > EVENT_TYPE_DESCRIPTION_BYTES_MAX {
-        true => Err(too_long_message(&text, EVENT_TYPE_DESCRIPTION_BYTES_MAX)),
-        false => Ok(text),
+    if text.len() > EVENT_TYPE_DESCRIPTION_BYTES_MAX {
+        Err(too_long_message(&text, EVENT_TYPE_DESCRIPTION_BYTES_MAX))
+    } else {
+        Ok(text)
     }
 }
 

@@ -79,7 +79,8 @@ fn collect_entries(
     if count > EVENT_TYPES_MAX {
         return Err(format!("has {count} event types; the limit is {EVENT_TYPES_MAX}"));
     }
-    let (mut found, mut bytes) = (ImportedTypes::default(), 0);
+    let mut found = ImportedTypes::default();
+    let mut bytes = 0;
     for (name, definition) in entries {
         let event_type = name.parse::<EventType>().map_err(|invalid| invalid.to_string());
         match event_type.and_then(|event_type| Ok((event_type, definition?))) {

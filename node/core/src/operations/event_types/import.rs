@@ -64,7 +64,9 @@ impl ApiOperations {
             });
         }
 
-        let (mut results, mut commands, request_id) = (Vec::new(), Vec::new(), random_id("req"));
+        let mut results = Vec::new();
+        let mut commands = Vec::new();
+        let request_id = random_id("req");
         for (name, definition) in entries.valid {
             let command = PutEventType {
                 name,
@@ -103,7 +105,8 @@ impl ApiOperations {
         mut token: ConsistencyToken,
         deadline: Instant,
     ) -> Result<ConsistencyToken, ApiError> {
-        let (total, mut commands) = (commands.len(), commands.into_iter());
+        let total = commands.len();
+        let mut commands = commands.into_iter();
         while commands.len() > 0 {
             let saved = total - commands.len();
             let deadline = deadline.min(Instant::now() + CALL_TIMEOUT);

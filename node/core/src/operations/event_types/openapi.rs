@@ -14,7 +14,8 @@ const NESTED_MAX: usize = 64;
 /// Returns the key and the path item of each webhook. OpenAPI 3.0 documents use the extension `x-webhooks`.
 pub(super) fn find_webhooks(root: &Value) -> Result<Vec<(&String, &Value)>, String> {
     let section = |name: &str| root.get(name).and_then(Value::as_object);
-    let (standard, extension) = (section("webhooks"), section("x-webhooks"));
+    let standard = section("webhooks");
+    let extension = section("x-webhooks");
     let is_new = |key: &String| standard.is_none_or(|standard| !standard.contains_key(key));
     let extension = extension.into_iter().flatten().filter(|(key, _)| is_new(key));
     let webhooks: Vec<_> = standard.into_iter().flatten().chain(extension).collect();
@@ -107,7 +108,9 @@ impl<'a> WebhookReader<'a> {
     fn find_example(&mut self, name: &str, media: &'a Value) -> Result<&'a Value, String> {
         let mut chain = vec![media];
         let mut next = Some(&media["schema"]);
-        while let Some(schema) = next.filter(|_| chain.len() <= NESTED_MAX) {
+        while let Some(schema) = next
+            && chain.len() <= NESTED_MAX
+        {
             let links = self.references.resolve_chain(schema)?;
             next = links.iter().copied().find_map(unwrap_single_schema);
             chain.extend(links);

@@ -117,7 +117,9 @@ impl<'a> RefResolver<'a> {
         // If the schema is only a reference, use its target as the root. Further references to that target then become
         // `#`.
         let is_only_reference = schema.as_object().is_some_and(|members| members.len() == 1);
-        if let Some(reference) = schema["$ref"].as_str().filter(|_| is_only_reference) {
+        if let Some(reference) = schema["$ref"].as_str()
+            && is_only_reference
+        {
             schema = self.find_target(reference)?;
             definitions.names.insert(memory_address(schema), String::new());
         }
@@ -135,7 +137,9 @@ impl<'a> RefResolver<'a> {
             }
             copied.insert(name, self.copy_schema(target, &mut definitions)?);
         }
-        if let Some(members) = bundled.as_object_mut().filter(|_| !copied.is_empty()) {
+        if let Some(members) = bundled.as_object_mut()
+            && !copied.is_empty()
+        {
             members.insert("$defs".to_owned(), Value::Object(copied));
         }
         Ok(bundled)

@@ -44,11 +44,12 @@ pub(super) async fn from_request(
         return Ok(filters::to_script_event(&prepared, now));
     }
     let id: EventId = parse::id("sample.event", &sample.event)?;
-    let query = move |view: &dyn StoreReader, tenant: &Tenant| match Partition::for_tenant(&tenant.id)
-        == id.partition
-    {
-        true => event::event(view, tenant.number, id),
-        false => Ok(None),
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| {
+        if Partition::for_tenant(&tenant.id) == id.partition {
+            event::event(view, tenant.number, id)
+        } else {
+            Ok(None)
+        }
     };
     let found = operations.find_in_tenant(tenant, query).await?;
     let found = found.ok_or(ApiError::NotFound {
@@ -73,7 +74,8 @@ pub(super) fn read_recent(
         rows: limits::PREVIEW_EVENTS,
         reads: usize::MAX,
     };
-    let (mut counted, mut bytes) = (RecentEvents::default(), 0);
+    let mut counted = RecentEvents::default();
+    let mut bytes = 0;
     let show = |event: Event| {
         bytes += event.new.payload.plain_bytes;
         (bytes <= RECENT_BYTES_MAX).then(|| to_script_event(&event))

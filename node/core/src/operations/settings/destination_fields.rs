@@ -65,9 +65,10 @@ impl DestinationFields<'_> {
         current: DestinationSpec,
         validator: &mut FieldValidator,
     ) -> DestinationSpec {
-        let retry = match self.retry_reset {
-            true => RetryPolicy::default(),
-            false => current.retry,
+        let retry = if self.retry_reset {
+            RetryPolicy::default()
+        } else {
+            current.retry
         };
         DestinationSpec {
             retry: validator.merge_retry_policy(self.retry, retry),

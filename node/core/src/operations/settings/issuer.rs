@@ -173,7 +173,8 @@ pub(crate) fn read_as_proto(
     replica: &Replica,
     view: &dyn StoreReader,
 ) -> Result<v1::IssuerSettings, StoreError> {
-    let (issuer, now) = (query::issuer(view)?, key_selection_time(replica, view)?);
+    let issuer = query::issuer(view)?;
+    let now = key_selection_time(replica, view)?;
     let keys = issuer.published_keys(now).map(|(key, until)| {
         let state = if issuer.signing_key(now) == Some(key) {
             IssuerKeyState::Active

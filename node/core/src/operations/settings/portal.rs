@@ -136,9 +136,10 @@ fn validate_name(text: &str) -> Result<String, String> {
     // character could reverse the text that follows.
     let is_forbidden =
         |character: char| matches!(character, '`' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    match name.contains(char::is_control) || name.contains(is_forbidden) {
-        true => Err("must not contain control characters or backticks".to_owned()),
-        false => Ok(name.to_owned()),
+    if name.contains(char::is_control) || name.contains(is_forbidden) {
+        Err("must not contain control characters or backticks".to_owned())
+    } else {
+        Ok(name.to_owned())
     }
 }
 

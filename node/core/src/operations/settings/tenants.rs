@@ -77,9 +77,10 @@ impl ApiOperations {
             id: id.to_string(),
         });
         let existed = request.if_not_exists && proposed.response == id_taken;
-        let tenant = match existed {
-            true => self.existing_tenant(&proposed, &id, deadline).await?,
-            false => self.read_back_tenant(&proposed, &id, deadline).await?,
+        let tenant = if existed {
+            self.existing_tenant(&proposed, &id, deadline).await?
+        } else {
+            self.read_back_tenant(&proposed, &id, deadline).await?
         };
         Ok(CreateTenantResult {
             tenant,
@@ -129,9 +130,10 @@ impl ApiOperations {
             .await?;
         // It is safe to fill in values from `stored_tenant`. If the tenant changes in the meantime, its version changes too,
         // and the command is rejected.
-        let current = match request.retention_reset {
-            true => Retention::default(),
-            false => stored_tenant.retention,
+        let current = if request.retention_reset {
+            Retention::default()
+        } else {
+            stored_tenant.retention
         };
         let command = Command::UpdateTenant(UpdateTenant {
             id: id.clone(),

@@ -51,7 +51,8 @@ impl BackfillTasks {
     ) {
         let operations = operations.clone();
         let task = self.tasks.spawn(async move {
-            let (replica, job) = (operations.replica(), JobId(job_key.2));
+            let replica = operations.replica();
+let job = JobId(job_key.2);
             match Box::pin(plan_step(&operations, job_key, events_max)).await {
                 Ok(Some(step)) => match replica
                     .propose_as_leader(term, Command::AdvanceBackfill(step))

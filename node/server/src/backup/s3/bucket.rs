@@ -126,7 +126,8 @@ impl BucketClient {
 
     /// Deletes a generation.
     pub(super) async fn delete(&self, id: &GenerationId) -> Result<(), BackupError> {
-        let (mut manifests, mut files) = (Vec::new(), Vec::new());
+        let mut manifests = Vec::new();
+        let mut files = Vec::new();
         let add = |_, kind, object: ObjectMeta| match kind {
             ObjectKind::Manifest => manifests.push(object.location),
             ObjectKind::File => files.push(object.location),

@@ -64,7 +64,8 @@ impl<'a> GenerationDownload<'a> {
     /// Writes the state's files, and verifies their checksums.
     pub(crate) async fn fetch_files(&self, manifest: &Manifest) -> Result<(), BackupError> {
         for file in &manifest.files {
-            let (key, path) = (self.keys.file_key(file), self.target.join(&file.name));
+            let key = self.keys.file_key(file);
+            let path = self.target.join(&file.name);
             let reader = self.open(&key, file.bytes).await?;
             let mut copy = File::create_new(&path).map_err(io_error_at(&path))?;
             let write = |chunk: &[u8]| copy.write_all(chunk).map_err(io_error_at(&path));

@@ -23,7 +23,8 @@ pub(crate) async fn upload(
     let keys = ObjectKeys::new(bucket.generation_prefix(id), recipients.is_some());
     let mut sent = Vec::new();
     for file in &manifest.files {
-        let (key, path) = (keys.file_key(file), dir.path(file));
+        let key = keys.file_key(file);
+        let path = dir.path(file);
         let plain = File::open(&path).map_err(io_error_at(&path))?;
         sent.push((put(bucket, &key, plain, recipients).await?, key));
     }

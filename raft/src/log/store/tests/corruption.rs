@@ -87,7 +87,8 @@ async fn open_detects_every_bit_flip() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn error_names_missing_short_or_foreign_file() {
-    let (disk, other) = (TestLogDir::new(), TestLogDir::new());
+    let disk = TestLogDir::new();
+    let other = TestLogDir::new();
     for (disk, term) in [(&disk, 1), (&other, 2)] {
         let mut log = disk.open();
         for index in 0..40 {

@@ -30,7 +30,8 @@ fn count_checksums(disk: &TestLogDir) -> usize {
 async fn log_reopens_after_crash_during_purge() {
     let disk = Arc::new(TestLogDir::new());
     let killed = Arc::new(Mutex::new(Vec::new()));
-    let (from, into) = (Arc::clone(&disk), Arc::clone(&killed));
+    let from = Arc::clone(&disk);
+    let into = Arc::clone(&killed);
     // The hook runs after a flush, before the watermark is updated or any file is removed.
     let mut log = disk.open_with_hook(Arc::new(move || {
         into.lock().unwrap().push(from.crash_image());
@@ -49,7 +50,8 @@ async fn log_reopens_after_crash_during_purge() {
     assert_eq!(images.len(), 8);
     for (point, image) in images.into_iter().enumerate() {
         let purged = [9, 10, 25, 39][point / 2];
-        let (files, needed) = (image.files(), count_files_after(&image, purged));
+        let files = image.files();
+        let needed = count_files_after(&image, purged);
         for gone in 0..files.len() {
             let some_gone = image.crash_image();
             for file in some_gone.files().iter().take(gone) {

@@ -59,7 +59,8 @@ pub(super) fn track_remaining(
     key: &JobKey,
     job: &mut Job,
 ) -> Result<(), StoreError> {
-    let (untracked, before) = (job.outcome.map_or(0, |outcome| outcome.untracked), job.taken);
+    let untracked = job.outcome.map_or(0, |outcome| outcome.untracked);
+    let before = job.taken;
     if untracked > 0 {
         track_first_queued(context, key, job, untracked)?;
     }
@@ -90,7 +91,8 @@ fn track_first_queued(
         start: at(NEVER),
         ..all
     };
-    let (mut queued, mut is_cut_short) = (Vec::new(), false);
+    let mut queued = Vec::new();
+    let mut is_cut_short = false;
     let behind = (job.kind == JobKind::Recover).then_some(behind);
     for range in std::iter::once(due).chain(behind) {
         tables::scan_keys(context.txn, range, |row: DueKey| {
@@ -128,9 +130,10 @@ fn track_first_queued(
 
 /// Returns the time before which a delivery counts as already due for this job.
 fn due_cutoff(job: &Job) -> Timestamp {
-    let margin = match job.kind == JobKind::Recover {
-        true => limits::RECOVERY_DUE_WITHIN,
-        false => Span::ZERO,
+    let margin = if job.kind == JobKind::Recover {
+        limits::RECOVERY_DUE_WITHIN
+    } else {
+        Span::ZERO
     };
     job.started.plus(margin).plus(Span(1))
 }

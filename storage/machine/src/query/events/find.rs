@@ -33,7 +33,8 @@ pub enum TenantLookup {
 
 /// Looks for an event in each tenant of the partition that its id names, newest tenant first.
 pub fn find_tenant(read: &dyn StoreReader, id: EventId) -> Result<TenantLookup, StoreError> {
-    let (mut lookup, mut probes) = (TenantLookup::Missing, 0);
+    let mut lookup = TenantLookup::Missing;
+    let mut probes = 0;
     let tenants = KeyRange::prefix(&prefix(&[&id.partition])).descending();
     tables::scan_keys(read, tenants, |key: TenantKey| {
         if probes == limits::SEARCH_TENANTS_MAX {

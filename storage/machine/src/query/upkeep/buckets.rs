@@ -81,7 +81,9 @@ fn find_expired_shared(
         return Ok(found);
     };
     let mut start = Some(Vec::new());
-    while let Some(from) = start.take().filter(|_| found.len() < limit) {
+    while let Some(from) = start.take()
+        && found.len() < limit
+    {
         let range = KeyRange {
             start: from,
             ..KeyRange::prefix(&[])

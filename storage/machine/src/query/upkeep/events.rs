@@ -37,7 +37,8 @@ pub fn find_expired(
     let mut destinations = BTreeSet::new();
     let mut index = Vec::new();
     let indexed = format::current(read)? >= FORMAT_V2;
-    let (mut rows, mut bytes) = (0, 0);
+    let mut rows = 0;
+    let mut bytes = 0;
     read.scan(EventKey::TABLE, range, &mut |key, value| {
         let event_key: EventKey = tables::decode_key(key)?;
         let id = EventId {
@@ -51,9 +52,10 @@ pub fn find_expired(
             .iter()
             .filter(|to| !destinations.contains(*to))
             .count();
-        let index_rows: Vec<_> = match indexed {
-            true => EventIndexRow::for_event(events.len(), &event.new).collect(),
-            false => Vec::new(),
+        let index_rows: Vec<_> = if indexed {
+            EventIndexRow::for_event(events.len(), &event.new).collect()
+        } else {
+            Vec::new()
         };
         rows += event_destinations.len() + index_rows.len();
         bytes += value.len();

@@ -105,9 +105,10 @@ fn has_failed_throughout(
         if minute.counts.failed > 0 && part == next {
             next += 1;
         }
-        match part <= next {
-            true => ControlFlow::Continue(()),
-            false => ControlFlow::Break(()),
+        if part <= next {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
         }
     })?;
     Ok(next >= INTERVALS)

@@ -52,9 +52,12 @@ pub fn find_expired(
             .map(|at| retentions[at].retention)
             .unwrap_or_default();
         let kept = retention.dead_letters();
-        let Some(ownership) = assignment::for_shard(read, shard)?.filter(|_| since <= now.minus(kept)) else {
+        let Some(ownership) = assignment::for_shard(read, shard)? else {
             continue;
         };
+        if since > now.minus(kept) {
+            continue;
+        }
         let queue = QueueKey {
             shard,
             tenant: key.tenant,

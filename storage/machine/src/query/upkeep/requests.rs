@@ -87,7 +87,9 @@ fn scan_table<K: RowKey>(
     expired_row: impl Fn(&K, &K::Value) -> Result<Option<(Partition, RequestRow)>, StoreError>,
 ) -> Result<TableScan, StoreError> {
     let mut found: Option<(Partition, Vec<RequestRow>)> = None;
-    let (mut scanned, mut last, mut cut) = (0, cursor.after.clone(), false);
+    let mut scanned = 0;
+    let mut last = cursor.after.clone();
+    let mut cut = false;
     let range = range_after_cursor(KeyRange::prefix(&[]), cursor.after.as_deref());
     tables::scan(read, range, |key: K, value| {
         if let Some((partition, row)) = expired_row(&key, &value)? {

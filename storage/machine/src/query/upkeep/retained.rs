@@ -47,7 +47,8 @@ pub fn scan_retained(
         .filter(|_| rows.len() >= limit)
         .map(|(key, _)| key.seq);
     let mut events = Vec::new();
-    let (mut deliveries, mut bytes) = (0, 0);
+    let mut deliveries = 0;
+    let mut bytes = 0;
     let mut last = None;
     for (key, retained) in rows {
         let need = retention_need(read, tenant_retention, &key, &retained, now)?;

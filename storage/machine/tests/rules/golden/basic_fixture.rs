@@ -75,7 +75,7 @@ fn publish(machine: &mut TestMachine, body: &str, key: Option<&str>) {
     machine.run(samples::accept_events(&tenant, vec![event]));
 }
 
-/// Returns the delivery keys of the event at index `event` in `world.events`.
+/// Returns the delivery keys of the event at index `event` in `machine.events`.
 fn delivery_keys(machine: &TestMachine, event: usize) -> Vec<DeliveryKey> {
     let (tenant, id) = machine.events[event];
     let explained = query::event::explain(&machine.store, tenant, id, usize::MAX)

@@ -65,7 +65,8 @@ fn format_v2_command_encoding_is_stable() {
             }),
         })
     };
-    let (node, successor) = (NodeId(2), NodeId(4));
+    let node = NodeId(2);
+    let successor = NodeId(4);
     let addresses = NodeAddresses {
         peer: "10.0.0.4:7401".to_owned(),
         client: "10.0.0.4:7400".to_owned(),

@@ -274,7 +274,8 @@ fn settings_command_encoding_is_stable() {
 
 #[test]
 fn settings_response_encoding_is_stable() {
-    let (kind, id) = ("tenant".to_owned(), "acme".to_owned());
+    let kind = "tenant".to_owned();
+    let id = "acme".to_owned();
     let responses = BatchResponses {
         index: LogIndex(9),
         responses: vec![

@@ -396,9 +396,10 @@ impl CommandGenerator {
     /// Adds the command to the next batch. Half of the commands get an actor, and the rest have none, like commands
     /// from older versions.
     fn push_with_actor(&mut self, command: Command, op: RandomOp) {
-        self.gathered.push(match op.d.is_multiple_of(2) {
-            true => samples::with_actor(command, "ann"),
-            false => command,
+        self.gathered.push(if op.d.is_multiple_of(2) {
+            samples::with_actor(command, "ann")
+        } else {
+            command
         });
     }
 
@@ -497,7 +498,8 @@ impl CommandGenerator {
     }
 
     fn create_object(&mut self, op: RandomOp) {
-        let (tenant, destination) = (pick(&TENANTS, op.a), pick(&DESTINATIONS, op.b));
+        let tenant = pick(&TENANTS, op.a);
+        let destination = pick(&DESTINATIONS, op.b);
         let request = pick(&REQUESTS, op.d);
         let command = match op.c % 3 {
             0 if request == "r1" => create_tenant_command(tenant),

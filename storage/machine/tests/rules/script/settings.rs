@@ -66,7 +66,8 @@ pub(super) fn parse_command(machine: &TestMachine, args: &LineArgs<'_>) -> Comma
 }
 
 fn update_command(object_kind: &str, args: &LineArgs<'_>) -> Command {
-    let (version, request_id) = (args.required_u64("version"), args.request_id().to_owned());
+    let version = args.required_u64("version");
+    let request_id = args.request_id().to_owned();
     match object_kind {
         "tenant" => Command::UpdateTenant(UpdateTenant {
             id: args.positional(2).parse().unwrap(),

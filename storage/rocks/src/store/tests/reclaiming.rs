@@ -20,7 +20,8 @@ fn write_table_file(store: &RocksStore, table: Table, file: u8, row_bytes: u64) 
 
 /// Deletes the rows of all tenants whose number is below `tenants`.
 fn delete_tenant_rows(store: &RocksStore, table: Table, tenants: u8) {
-    let (start, end) = (vec![0], vec![tenants]);
+    let start = vec![0];
+    let end = vec![tenants];
     let change = WriteOp::DeleteRange { table, start, end };
     store.commit(&WriteSet(vec![change]), &[]).unwrap();
 }

@@ -12,10 +12,8 @@ fn views_are_isolated_from_cache_updates() {
     let mut views = Vec::new();
 
     for round in 0..2000_u32 {
-        let (table, key) = (
-            TABLES[rng.next_below(2)],
-            vec![u8::try_from(rng.next_below(6)).unwrap()],
-        );
+        let table = TABLES[rng.next_below(2)];
+        let key = vec![u8::try_from(rng.next_below(6)).unwrap()];
         let changes = WriteSet(vec![match rng.next_below(20) {
             0 => WriteOp::DeleteRange {
                 table,
@@ -33,10 +31,8 @@ fn views_are_isolated_from_cache_updates() {
 
         for _ in 0..6 {
             let (round, view, map) = &views[views.len() - 1 - rng.next_below(views.len().min(12))];
-            let (table, key) = (
-                TABLES[rng.next_below(2)],
-                [u8::try_from(rng.next_below(6)).unwrap()],
-            );
+            let table = TABLES[rng.next_below(2)];
+            let key = [u8::try_from(rng.next_below(6)).unwrap()];
             assert_eq!(
                 view.get(table, &key).unwrap(),
                 map.get(table, &key).unwrap(),

@@ -142,7 +142,8 @@ fn requeued_follower_starts_if_now_due() {
 #[test]
 fn follower_batch_shrinks_after_two_failures() {
     let mut harness = QueueHarness::new(64, 16);
-    let (queue, seq) = (queue_key(0, 1, 1), row(900, 9).1);
+    let queue = queue_key(0, 1, 1);
+    let seq = row(900, 9).1;
     let mut fails_behind = |head| {
         let returned = ReturnedDelivery {
             behind: Some((row(900, head).1, 5)),

@@ -180,7 +180,8 @@ fn unrecorded_limit_blocks_new_starts() {
 #[test]
 fn attempt_counts_as_slow_after_one_second() {
     let mut harness = QueueHarness::new(8, 8);
-    let (slow, other) = (queue_key(1, 1, 1), queue_key(1, 1, 2));
+    let slow = queue_key(1, 1, 1);
+    let other = queue_key(1, 1, 2);
     harness.publish(slow, [row(10, 1)]);
     harness.start_up_to(1);
     let later = harness.now.plus(pushrail_model::time::Span::from_secs(1));

@@ -153,7 +153,8 @@ fn long_backlog_grows_read_size() {
 
 #[test]
 fn hinted_row_starts_without_read() {
-    let (mut harness, queue) = (QueueHarness::new(8, 8), queue_key(0, 1, 1));
+    let mut harness = QueueHarness::new(8, 8);
+    let queue = queue_key(0, 1, 1);
 
     harness.publish_with_exact_hint(queue, row(900, 1));
 

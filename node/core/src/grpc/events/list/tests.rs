@@ -18,7 +18,8 @@ fn request() -> ListEventsRequest {
 fn read_all_pages(state: &TestState, request: &ListEventsRequest) -> Vec<Vec<v1::Event>> {
     let tenant = state.tenant();
     let selection = parse_events_query(&tenant.id, request, 1000).unwrap();
-    let (mut pages, mut after) = (Vec::new(), None);
+    let mut pages = Vec::new();
+    let mut after = None;
     loop {
         let EventsQueryResult { page, .. } =
             read_events_page(&state.store, &tenant, &selection, after.as_deref()).unwrap();

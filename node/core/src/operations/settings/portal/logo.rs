@@ -78,11 +78,12 @@ fn check_svg(text: &str) -> Result<(), String> {
             )
         })?;
     }
-    match text.contains(SVG_NAMESPACE) {
-        true => Ok(()),
-        false => Err(format!(
+    if text.contains(SVG_NAMESPACE) {
+        Ok(())
+    } else {
+        Err(format!(
             "must declare xmlns=\"{SVG_NAMESPACE}\", or browsers do not show it"
-        )),
+        ))
     }
 }
 
@@ -116,7 +117,8 @@ fn skip_markup(markup: &str) -> Result<&str, &str> {
             return Ok(after);
         }
         let (name, quoted) = rest.split_once('=').ok_or(rest)?;
-        let (name, mut quoted) = (name.trim_end(), quoted.trim_start().chars());
+        let name = name.trim_end();
+        let mut quoted = quoted.trim_start().chars();
         let quote = quoted
             .next()
             .filter(|quote| matches!(quote, '"' | '\''))

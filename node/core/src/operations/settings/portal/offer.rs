@@ -23,7 +23,8 @@ pub(crate) fn check_request(
     let restrictions = || PortalRestrictions::read(view, tenant);
     match path.trim_start_matches("/pushrail.v1.") {
         "Destinations/Create" => {
-            let (restrictions, request) = (restrictions()?, decode::<v1::CreateDestinationRequest>(request)?);
+            let restrictions = restrictions()?;
+            let request = decode::<v1::CreateDestinationRequest>(request)?;
             restrictions.check_kind(&request.kind)?;
             restrictions.check_transform("", Some(&request.transform))?;
             let filter = request.subscription.as_ref().map(|route| &route.filter);
@@ -82,50 +83,59 @@ impl<'a> PortalRestrictions<'a> {
 
     fn check_kind(&self, kind: &str) -> Result<(), ApiError> {
         let offered = &self.settings.kinds;
-        match offered.is_empty() || offered.iter().any(|item| item == kind) {
-            true => Ok(()),
-            false => Err(ApiError::invalid(
+        if offered.is_empty() || offered.iter().any(|item| item == kind) {
+            Ok(())
+        } else {
+            Err(ApiError::invalid(
                 "kind",
                 "this destination type is not available",
-            )),
+            ))
         }
     }
 
     /// Checks the filter that a request sets on a route. `route` is empty for a new route.
     fn check_filter(&self, field: &str, route: &str, filter: Option<&String>) -> Result<(), ApiError> {
-        let Some(filter) = filter.filter(|_| !self.settings.filters) else {
+        let Some(filter) = filter else {
             return Ok(());
         };
+        if self.settings.filters {
+            return Ok(());
+        }
         let routes = self
             .tenant
             .as_ref()
             .map(|tenant| config::routes(self.view, tenant));
         let routes = routes.transpose()?.unwrap_or_default();
         let stored = routes.iter().find(|item| item.id.as_str() == route);
-        match filter == stored.map_or("", |route| route.filter.as_str()) {
-            true => Ok(()),
-            false => Err(ApiError::invalid(
+        if filter == stored.map_or("", |route| route.filter.as_str()) {
+            Ok(())
+        } else {
+            Err(ApiError::invalid(
                 field,
                 "filters cannot be added or changed in this portal",
-            )),
+            ))
         }
     }
 
     /// Checks the transform that a request sets on a destination. `destination` is empty for a new destination.
     fn check_transform(&self, destination: &str, transform: Option<&String>) -> Result<(), ApiError> {
-        let Some(transform) = transform.filter(|_| !self.settings.transforms) else {
+        let Some(transform) = transform else {
             return Ok(());
         };
+        if self.settings.transforms {
+            return Ok(());
+        }
         let stored = match (&self.tenant, destination.parse()) {
             (Some(tenant), Ok(id)) => config::destination(self.view, tenant, &id)?,
             _ => None,
         };
-        match *transform == stored.map(|item| item.spec.transform).unwrap_or_default() {
-            true => Ok(()),
-            false => Err(ApiError::invalid(
+        if *transform == stored.map(|item| item.spec.transform).unwrap_or_default() {
+            Ok(())
+        } else {
+            Err(ApiError::invalid(
                 "transform",
                 "transforms cannot be added or changed in this portal",
-            )),
+            ))
         }
     }
 }

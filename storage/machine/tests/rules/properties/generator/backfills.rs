@@ -39,7 +39,8 @@ pub(crate) fn run_ops(ops: &[RandomOp]) -> (TestMachine, Vec<ApplyResult>) {
 
 impl CommandGenerator {
     fn start_tracking_job(&mut self, op: RandomOp) {
-        let (backfill, recover) = (JobKind::Backfill, JobKind::Recover);
+        let backfill = JobKind::Backfill;
+        let recover = JobKind::Recover;
         let kind = pick(
             &[backfill, backfill, recover, JobKind::Retry, JobKind::Replay],
             op.c,

@@ -40,9 +40,10 @@ impl CommandGenerator {
     }
 
     fn push_settings_command(&mut self, command: Command, op: RandomOp) {
-        let command = match op.c.is_multiple_of(3) {
-            true => command,
-            false => samples::with_actor(command, pick(&["ann", "bob"], op.c)),
+        let command = if op.c.is_multiple_of(3) {
+            command
+        } else {
+            samples::with_actor(command, pick(&["ann", "bob"], op.c))
         };
         self.gathered.push(command);
     }
@@ -52,12 +53,13 @@ impl CommandGenerator {
     }
 
     fn update_portal(&mut self, op: RandomOp) {
-        let update = match op.a.is_multiple_of(2) {
-            true => crate::portal::full_portal_update(),
-            false => UpdatePortal {
+        let update = if op.a.is_multiple_of(2) {
+            crate::portal::full_portal_update()
+        } else {
+            UpdatePortal {
                 logo_reset: true,
                 ..UpdatePortal::default()
-            },
+            }
         };
         let current = query::portal::settings(&self.machine.store).unwrap();
         let update = UpdatePortal {
@@ -179,7 +181,8 @@ impl CommandGenerator {
     }
 
     fn change_event_type(&mut self, op: RandomOp) {
-        let (name, request_id) = (pick(&["order.paid", "order"], op.b), Self::pick_request_id(op));
+        let name = pick(&["order.paid", "order"], op.b);
+        let request_id = Self::pick_request_id(op);
         let version = pick(&[None, Some(0), Some(0), Some(1), Some(2)], op.c);
         self.gathered.push(match op.a % 3 {
             0 => event_types::remove_command(name, version.unwrap_or_default(), &request_id),
