@@ -55,6 +55,7 @@ mod lists;
 mod log_limits;
 mod members;
 mod metrics;
+mod names;
 mod new_settings;
 mod no_quorum;
 mod notices;
