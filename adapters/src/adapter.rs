@@ -31,8 +31,8 @@ pub trait Adapter: Send + Sync {
     /// Returns the type's description: its fields, batch limits and rules.
     fn spec(&self) -> &'static AdapterSpec;
 
-    /// Creates the `DestinationClient` that sends events to one destination, without any I/O. Each field has already been validated
-    /// on its own, so this method only has to check combinations of fields.
+    /// Creates the `DestinationClient` that sends events to one destination, without any I/O. Each field has already
+    /// been validated on its own, so this method only has to check combinations of fields.
     fn open(
         &self,
         config: &ValidatedConfig,
@@ -88,18 +88,19 @@ pub trait DestinationClient: Send + Sync {
         BatchLimits::SINGLE
     }
 
-    /// Returns the time that a request may take in addition to the time limits of [`OutboundNetwork`], to allow for waiting for a
-    /// driver process.
+    /// Returns the time that a request may take in addition to the time limits of [`OutboundNetwork`], to allow for
+    /// waiting for a driver process.
     fn extra_timeout(&self) -> Duration {
         Duration::ZERO
     }
 
-    /// Makes one attempt to send these events, within the time limits of [`OutboundNetwork`]. The caller passes at most as many
-    /// events as [`DestinationClient::batch_limits`] allows. One attempt may make several requests, such as a lookup or a second upload.
-    /// Retries are scheduled by the node, not by this method.
+    /// Makes one attempt to send these events, within the time limits of [`OutboundNetwork`]. The caller passes at most
+    /// as many events as [`DestinationClient::batch_limits`] allows. One attempt may make several requests, such as a
+    /// lookup or a second upload. Retries are scheduled by the node, not by this method.
     async fn send(&self, batch: &[OutgoingEvent<'_>]) -> SendResult;
 
-    /// Returns the request that [`DestinationClient::send`] would send, for display. Returns `None` if the type cannot show one.
+    /// Returns the request that [`DestinationClient::send`] would send, for display. Returns `None` if the type cannot
+    /// show one.
     fn preview_request(&self, _batch: &[OutgoingEvent<'_>]) -> Option<RequestPreview> {
         None
     }

@@ -17,8 +17,8 @@ pub mod mysql;
 pub mod postgres;
 mod upsert;
 
-/// Converts a statement's result to a `SendResult`. A server's error message can quote the event. The message is therefore
-/// stored as the response excerpt, not as the attempt's detail, which must not contain payloads.
+/// Converts a statement's result to a `SendResult`. A server's error message can quote the event. The message is
+/// therefore stored as the response excerpt, not as the attempt's detail, which must not contain payloads.
 fn to_send_result(started_at: Instant, remote: String, outcome: Result<(), SendError>) -> SendResult {
     let reply = match outcome {
         Ok(()) => SendResult::default(),

@@ -21,7 +21,8 @@ pub use worker::run_driver_process;
 /// How a node starts its driver processes.
 #[derive(Clone, Debug)]
 pub struct DriverConfig {
-    /// The executable to run as a child process. It must call [`run_driver_process`] when it is started with [`WORKER_ARGUMENT`].
+    /// The executable to run as a child process. It must call [`run_driver_process`] when it is started with
+    /// [`WORKER_ARGUMENT`].
     pub program: PathBuf,
     /// The maximum number of attempts that the node has in flight. A child's memory limit is derived from this number.
     pub attempts_max: usize,

@@ -86,8 +86,8 @@ impl<'a> EnvelopePayload<'a> {
         json.map_or(Self::Text(text), Self::Json)
     }
 
-    /// Like [`EnvelopePayload::from_bytes`], but text such as `"a"` or `42` stays a string unless its content type is JSON. Objects and
-    /// arrays are embedded under any content type, because publishers often mislabel them.
+    /// Like [`EnvelopePayload::from_bytes`], but text such as `"a"` or `42` stays a string unless its content type is
+    /// JSON. Objects and arrays are embedded under any content type, because publishers often mislabel them.
     fn with_content_type(body: &'a [u8], content_type: &str) -> Self {
         match std::str::from_utf8(body) {
             Ok(text) if !is_json(content_type) && !text.trim_start().starts_with(['{', '[']) => {

@@ -50,7 +50,8 @@ impl FairShareLimiter {
 }
 
 impl FairSharePermit {
-    /// Adds `amount` to this share, within the same limits as [`FairShareLimiter::try_acquire`]. Returns whether the share grew.
+    /// Adds `amount` to this share, within the same limits as [`FairShareLimiter::try_acquire`]. Returns whether the
+    /// share grew.
     #[must_use]
     pub fn try_grow(&mut self, amount: usize) -> bool {
         let mut state = self.limiter.lock();

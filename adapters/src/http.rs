@@ -66,8 +66,8 @@ pub(crate) trait HttpDestination: Send + Sync {
     /// Masks the tokens in a response that the request itself did not contain, such as those of a token exchange.
     fn redact_tokens(&self, _response: &mut HttpResponse) {}
 
-    /// Returns how many bytes of the response body [`HttpDestination::error_code`] and [`HttpDestination::parse_event_results`] need. Zero means that
-    /// the usual excerpt is enough.
+    /// Returns how many bytes of the response body [`HttpDestination::error_code`] and
+    /// [`HttpDestination::parse_event_results`] need. Zero means that the usual excerpt is enough.
     fn response_bytes_max(&self) -> usize {
         0
     }
@@ -90,7 +90,8 @@ pub(crate) trait HttpDestination: Send + Sync {
     }
 }
 
-/// The `DestinationClient` implementation for HTTP destination types. Each `HttpDestinationClient` has its own connections.
+/// The `DestinationClient` implementation for HTTP destination types. Each `HttpDestinationClient` has its own
+/// connections.
 pub(crate) struct HttpDestinationClient<K> {
     pub(crate) kind: K,
     pub(crate) connections: HttpConnections,
@@ -121,9 +122,9 @@ impl<K: HttpDestination> DestinationClient for HttpDestinationClient<K> {
 }
 
 impl<K: HttpDestination> HttpDestinationClient<K> {
-    /// Sends a request and returns the reply. `started_at` is the attempt's start time. It is used instead of this machine's
-    /// clock, which may be wrong, to authenticate the request and to interpret the response. `started_at` is `None` if the
-    /// request is not an attempt, such as a probe.
+    /// Sends a request and returns the reply. `started_at` is the attempt's start time. It is used instead of this
+    /// machine's clock, which may be wrong, to authenticate the request and to interpret the response. `started_at` is
+    /// `None` if the request is not an attempt, such as a probe.
     pub(crate) async fn send_request(
         &self,
         request: HttpRequest,
@@ -133,8 +134,8 @@ impl<K: HttpDestination> HttpDestinationClient<K> {
         self.send_and_read_body(request, started_at, events).await.0
     }
 
-    /// Like `exchange`, but also returns the response's body, up to [`HttpDestination::response_bytes_max`]. Secrets in that body
-    /// are not masked, so it must not be shown.
+    /// Like `exchange`, but also returns the response's body, up to [`HttpDestination::response_bytes_max`]. Secrets in
+    /// that body are not masked, so it must not be shown.
     pub(crate) async fn send_and_read_body(
         &self,
         request: HttpRequest,

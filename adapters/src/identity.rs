@@ -22,7 +22,8 @@ pub struct FederatedPrincipal<'a> {
 }
 
 /// Creates the reply for a request that was not sent because there is no token. `reason` is the error of
-/// [`TenantTokenIssuer::issue_token`], or says that there is no identity. The failure is transient, because an operator can fix it.
+/// [`TenantTokenIssuer::issue_token`], or says that there is no identity. The failure is transient, because an operator
+/// can fix it.
 pub fn no_token_result(reason: &str) -> SendResult {
     let detail = format!("Pushrail could not issue a token for keyless access: {reason}");
     SendResult::from_fault(SendFault::NoToken, &detail)

@@ -1,5 +1,6 @@
-//! Masks a credential's secrets in the replies that a `DestinationClient` (a configured destination) returns, for every destination
-//! type. Servers repeat secrets in error messages, error codes, bodies and headers, all of which are recorded or shown.
+//! Masks a credential's secrets in the replies that a `DestinationClient` (a configured destination) returns, for every
+//! destination type. Servers repeat secrets in error messages, error codes, bodies and headers, all of which are
+//! recorded or shown.
 
 use std::sync::Arc;
 use std::time::Duration;

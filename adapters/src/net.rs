@@ -123,8 +123,8 @@ pub struct OutboundNetwork {
     identity: Option<Arc<dyn TenantTokenIssuer>>,
 }
 
-/// The HTTP connections of one `DestinationClient` (a configured destination). Destinations do not share connections, so a receiver
-/// that hangs delays only its own requests. Dropping this closes the connections that are not in use.
+/// The HTTP connections of one `DestinationClient` (a configured destination). Destinations do not share connections,
+/// so a receiver that hangs delays only its own requests. Dropping this closes the connections that are not in use.
 pub(crate) struct HttpConnections {
     client: PooledHttpClient,
     total_timeout: Duration,
@@ -211,8 +211,8 @@ impl OutboundNetwork {
         })
     }
 
-    /// Returns a copy that presents this client certificate. Order: call this after [`OutboundNetwork::with_trusted_certificates`], which replaces
-    /// the TLS configuration.
+    /// Returns a copy that presents this client certificate. Order: call this after
+    /// [`OutboundNetwork::with_trusted_certificates`], which replaces the TLS configuration.
     pub(crate) fn with_client_certificate(&self, certificate: ClientCertificate) -> Self {
         let mut streams = self.streams.clone();
         streams.tls = certificate.add_to_tls_config(streams.tls);

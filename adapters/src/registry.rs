@@ -1,5 +1,5 @@
-//! Lists all destination types, and turns a destination's settings and credential into a `DestinationClient` (a configured
-//! destination that is ready to send).
+//! Lists all destination types, and turns a destination's settings and credential into a `DestinationClient` (a
+//! configured destination that is ready to send).
 
 use std::sync::Arc;
 
@@ -67,8 +67,8 @@ pub fn find_adapter(kind: &str) -> Option<&'static dyn Adapter> {
     ALL.iter().copied().find(|adapter| adapter.spec().kind == kind)
 }
 
-/// Validates a destination and creates the `DestinationClient` that sends its events, without any I/O. The error lists every invalid
-/// field.
+/// Validates a destination and creates the `DestinationClient` that sends its events, without any I/O. The error lists
+/// every invalid field.
 pub fn open(
     spec: &DestinationSpec,
     net: &OutboundNetwork,
@@ -247,8 +247,8 @@ pub fn move_url_credentials(kind: &str, settings: &str, credential: &str) -> Opt
     Some((settings.to_json(), credential.to_json()))
 }
 
-/// Rejects a URL whose query still contains a password after [`move_url_credentials`] has run. Anyone who can view the destination
-/// could read such a password.
+/// Rejects a URL whose query still contains a password after [`move_url_credentials`] has run. Anyone who can view the
+/// destination could read such a password.
 pub fn check_url_has_no_password(kind: &str, settings: &str) -> Result<(), Vec<InvalidField>> {
     let fields = find_adapter(kind).map_or(&[][..], |adapter| adapter.spec().credential);
     let settings = Settings::parse(settings.as_bytes()).unwrap_or_default();

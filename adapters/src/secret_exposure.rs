@@ -1,8 +1,8 @@
 //! Detects *redirects*: changes to a destination that send its secrets elsewhere or weaken their protection in transit.
 //! The functions are pure.
 //!
-//! Invariant: every changed setting counts as a redirect, unless the destination type lists the setting as `neutral_settings` or
-//! this module knows that the change is harmless.
+//! Invariant: every changed setting counts as a redirect, unless the destination type lists the setting as
+//! `neutral_settings` or this module knows that the change is harmless.
 
 use pushrail_model::destination::DestinationSpec;
 use serde_json::{Map, Value};

@@ -32,8 +32,8 @@ pub struct AdapterSpec {
     /// A description of how a receiver detects duplicate events.
     pub deduplication: &'static str,
     /// The type's own rules, including those that it shares with other types of the same provider. They are tried
-    /// before the base rules. Rules for error codes must be listed before rules for statuses. Use [`AdapterSpec::rules`]
-    /// instead of reading this field.
+    /// before the base rules. Rules for error codes must be listed before rules for statuses. Use
+    /// [`AdapterSpec::rules`] instead of reading this field.
     pub own_rules: &'static [&'static [OutcomeRule]],
 }
 

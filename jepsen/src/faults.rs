@@ -106,7 +106,8 @@ impl TargetNodes {
     }
 }
 
-/// Sleeps for a random time between `min_ms` and `max_ms` milliseconds. A fault calls this to stay active for that time.
+/// Sleeps for a random time between `min_ms` and `max_ms` milliseconds. A fault calls this to stay active for that
+/// time.
 async fn sleep_random(rng: &mut SeededRng, min_ms: u64, max_ms: u64) {
     sleep(rng.duration_between(Duration::from_millis(min_ms), Duration::from_millis(max_ms))).await;
 }

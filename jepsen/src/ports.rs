@@ -13,8 +13,8 @@ use std::os::unix::net;
 /// the ports that services usually use.
 const FIRST: u16 = 18_000;
 const LAST: u16 = 32_000;
-/// The port numbers that appear in the test data saved from released versions of Pushrail. `ReservedPort::reserve` never picks
-/// them.
+/// The port numbers that appear in the test data saved from released versions of Pushrail. `ReservedPort::reserve`
+/// never picks them.
 const FIXED: RangeInclusive<u16> = 24_010..=24_032;
 /// The receiver's port in the test data saved from released versions of Pushrail. The destinations in that data send to
 /// this port. `ReservedPort::reserve` never picks it.

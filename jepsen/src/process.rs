@@ -183,7 +183,7 @@ fn spawn_on_dedicated_thread(command: Command) -> io::Result<Child> {
         .expect("the thread that spawns processes should reply")
 }
 
-/// Returns the path of the `pushrail_binary` binary. It is in the same directory as the running executable, or in the parent
+/// Returns the path of the `pushrail` binary. It is in the same directory as the running executable, or in the parent
 /// directory if that executable is a test.
 ///
 /// # Panics

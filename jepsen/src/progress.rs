@@ -65,8 +65,8 @@ impl fmt::Display for WaitError {
     }
 }
 
-/// Polls the cluster by calling `probe` until `probe` reports that the awaited condition holds, or until a time limit in
-/// `limits` is reached. `probe` is passed the time since the cluster last made progress. It returns `Err` if the
+/// Polls the cluster by calling `probe` until `probe` reports that the awaited condition holds, or until a time limit
+/// in `limits` is reached. `probe` is passed the time since the cluster last made progress. It returns `Err` if the
 /// cluster did not respond.
 pub async fn poll_while_progressing<T, S, F, Fut>(limits: WaitLimits, mut probe: F) -> Result<T, WaitError>
 where
@@ -118,7 +118,7 @@ struct ProgressTracker<S> {
     state: Option<S>,
     /// How long the cluster has answered every poll with an unchanged state.
     unchanged_for: Duration,
-    /// The time since the last progress. Unlike `still`, it includes polls that the cluster did not answer.
+    /// The time since the last progress. Unlike `unchanged_for`, it includes polls that the cluster did not answer.
     since_progress: Duration,
     all: Duration,
 }

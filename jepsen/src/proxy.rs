@@ -233,8 +233,8 @@ impl InboundLinks {
             let from = from.and_then(|pid| plan.pids.get(&pid));
             from.is_some_and(|from| plan.cut.contains(&(*from, to)))
         };
-        // An error means that the `SimulatedNetwork`, which owns the channel's sender, has been dropped. Ignore it, because the
-        // wait should end in that case too.
+        // An error means that the `SimulatedNetwork`, which owns the channel's sender, has been dropped. Ignore it,
+        // because the wait should end in that case too.
         drop(self.changed.wait_for(|_| !cut()).await);
     }
 }

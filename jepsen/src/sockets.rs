@@ -24,7 +24,8 @@ static SCANNER: ProcScanner = ProcScanner {
     ended: Condvar::new(),
 };
 
-/// Returns the process that holds the `local` end of the connection from `local` to `remote`, or `None` if none is visible.
+/// Returns the process that holds the `local` end of the connection from `local` to `remote`, or `None` if none is
+/// visible.
 ///
 /// Both addresses are needed, because a port can have several connections. This scans much of `/proc`, so call it on a
 /// thread that may block.

@@ -85,7 +85,8 @@ fn measure_restarts() {
     }
 }
 
-/// Runs the node: proposes entries until the log reaches `target_index`, prints the measurements, and waits to be killed.
+/// Runs the node: proposes entries until the log reaches `target_index`, prints the measurements, and waits to be
+/// killed.
 async fn run_node(data: &Path, target_index: u64) {
     let peer = SocketAddr::from(([127, 0, 0, 1], 23_571));
     let started_at = Instant::now();

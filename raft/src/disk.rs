@@ -36,9 +36,9 @@ pub fn free_bytes(path: &Path) -> Option<u64> {
 }
 
 /// Returns whether the cluster is out of disk space: some disks are low, and as a result fewer than a majority of the
-/// voters have free space above their reserve. `reports` holds each voter's last report and the report's age. `unreported`
-/// is the number of voters that have not yet reported to a new leader. Returns `None` while their reports could change
-/// the result.
+/// voters have free space above their reserve. `reports` holds each voter's last report and the report's age.
+/// `unreported` is the number of voters that have not yet reported to a new leader. Returns `None` while their reports
+/// could change the result.
 ///
 /// A voter whose report omits disk space, as reports from the first release do, is assumed to have room. A voter
 /// without a recent report is not counted as having room, because it cannot help to form a majority in place of a voter

@@ -37,8 +37,8 @@ use crate::time::clock::Clock;
 const COMMIT_HISTORY_LEN: usize = 32;
 
 /// If the state's time advances this much between two lease responses, the leader may have treated the lease as
-/// expired. The leader does so after 2.2 s of real time (`LEASE_DURATION` plus `LEASE_MARGIN`). The state's time can fall behind
-/// real time by 10% plus 100 ms, so this value is 2.2 s minus 10% minus 100 ms.
+/// expired. The leader does so after 2.2 s of real time (`LEASE_DURATION` plus `LEASE_MARGIN`). The state's time can
+/// fall behind real time by 10% plus 100 ms, so this value is 2.2 s minus 10% minus 100 ms.
 const LAPSE_THRESHOLD: Duration = Duration::from_millis(1_880);
 
 /// After this long without a response, a node asks the other members whether it has been removed.

@@ -47,7 +47,7 @@ pub const CLOCKS_APART: &str = "pushrail_clocks_apart";
 pub const STATE_TIME_OFFSET_SECONDS: &str = "pushrail_state_time_offset_seconds";
 /// The time from a command's arrival at the batcher to its response.
 pub const PROPOSE_DURATION_SECONDS: &str = "pushrail_propose_duration_seconds";
-/// Commands that got no response, by `outcome`: `not_accepted_error`, `unknown`.
+/// Commands that got no response, by `outcome`: `not_accepted`, `unknown`.
 pub const PROPOSE_FAILED_TOTAL: &str = "pushrail_propose_failed_total";
 /// Batches that were sent again.
 pub const PROPOSE_RESENT_TOTAL: &str = "pushrail_propose_resent_total";

@@ -164,7 +164,8 @@ impl BatcherHandle {
         self.announcements.add()
     }
 
-    /// Proposes a command and returns its result by `deadline`. If `required_term` is set, it is proposed only in that term.
+    /// Proposes a command and returns its result by `deadline`. If `required_term` is set, it is proposed only in that
+    /// term.
     pub(crate) async fn propose(
         &self,
         command: Command,

@@ -134,9 +134,9 @@ impl Replica {
         self.parts.batcher.propose(command, None, deadline).await
     }
 
-    /// Like [`Replica::propose_with_deadline`], but adds the commands in `followers` to the same entry, so that no reader sees a
-    /// state between the commands. The additional commands are applied even if `command` is rejected, and their
-    /// responses are discarded.
+    /// Like [`Replica::propose_with_deadline`], but adds the commands in `followers` to the same entry, so that no
+    /// reader sees a state between the commands. The additional commands are applied even if `command` is rejected, and
+    /// their responses are discarded.
     pub async fn propose_together(
         &self,
         command: Command,

@@ -135,7 +135,8 @@ impl SnapshotStore {
         self.shared.checkpoint_count.load(Ordering::Relaxed)
     }
 
-    /// Returns the directories of the checkpoints whose number is below `checkpoint_count`, including unfinished checkpoints.
+    /// Returns the directories of the checkpoints whose number is below `checkpoint_count`, including unfinished
+    /// checkpoints.
     pub(crate) fn checkpoints_before(&self, checkpoint_count: u64) -> io::Result<Vec<PathBuf>> {
         let mut found = Vec::new();
         for entry in fs::read_dir(&self.shared.dir)? {

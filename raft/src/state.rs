@@ -274,8 +274,8 @@ impl StateHandle {
     /// Switches to an empty state. All entries are then applied again from the log.
     pub(crate) fn reset_to_empty(&self) -> Result<(), StoreError> {
         let (number, path) = self.next_generation()?;
-        // Create the database first. `switch_generation` only opens existing ones, so that a lost database is never mistaken for
-        // an empty one.
+        // Create the database first. `switch_generation` only opens existing ones, so that a lost database is never
+        // mistaken for an empty one.
         drop(RocksStore::open(&path, &self.shared.options)?);
         self.switch_generation(number)?;
         self.remove_unused_generations();

@@ -1,6 +1,6 @@
-//! Compares this build with another binary (`OLD`: its path) on the workloads of `node/docs/speed.md`. The binaries take
-//! turns for `ROUNDS` rounds (default: 3) of `TIME` each (default: 10s), and the medians are printed. `ONLY` selects the
-//! workloads whose arguments contain its value, and `EXTRA` adds arguments for `pushrail bench`.
+//! Compares this build with another binary (`OLD`: its path) on the workloads of `node/docs/speed.md`. The binaries
+//! take turns for `ROUNDS` rounds (default: 3) of `TIME` each (default: 10s), and the medians are printed. `ONLY`
+//! selects the workloads whose arguments contain its value, and `EXTRA` adds arguments for `pushrail bench`.
 
 #![allow(
     clippy::print_stdout,

@@ -117,8 +117,8 @@ async fn is_receiving_snapshot(api: &ApiClient, stopped_node: u64) -> bool {
     })
 }
 
-/// Returns the acknowledged events per second and the reads per second. The measurement lasts for at least [`DURATION_MIN`],
-/// and then continues until `should_continue` returns false.
+/// Returns the acknowledged events per second and the reads per second. The measurement lasts for at least
+/// [`DURATION_MIN`], and then continues until `should_continue` returns false.
 async fn measure_rates<F: Future<Output = bool>>(
     load: &LoadGenerator,
     reads: &AtomicU64,

@@ -271,7 +271,8 @@ impl Cluster {
         running.map(Node::http_address).collect()
     }
 
-    /// The proxied network between the nodes. The cluster must have been created with `ClusterOptions::cuttable`.
+    /// The proxied network between the nodes. The cluster must have been created with
+    /// `ClusterOptions::with_network_faults`.
     pub fn network(&self) -> &SimulatedNetwork {
         self.network
             .as_ref()

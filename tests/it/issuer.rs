@@ -26,7 +26,8 @@ fn options_with_keys(nodes: u64) -> ClusterOptions {
         .with_setting(&format!("credentials.keys={FIRST_KEY}"))
 }
 
-/// Starts a cluster that is an issuer. The tenant `acme` has the keyless destination `hook`, which does not retry during a test.
+/// Starts a cluster that is an issuer. The tenant `acme` has the keyless destination `hook`, which does not retry
+/// during a test.
 async fn start_issuer_cluster(nodes: u64) -> (TestEnv, CliTerminal) {
     let mut env = TestEnv::start(options_with_keys(nodes)).await;
     let terminal = CliTerminal::new(&mut env);

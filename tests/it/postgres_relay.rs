@@ -67,7 +67,8 @@ async fn relays_each_row_once_despite_crashes() {
     }
     wait_for_relay_progress(&server).await;
 
-    // The trigger `block` stops the next deletion, so that this relay is killed between an acknowledgement and its deletion.
+    // The trigger `block` stops the next deletion, so that this relay is killed between an acknowledgement and its
+    // deletion.
     let blocker = connect(&url).await.unwrap();
     blocker.batch_execute("SELECT pg_advisory_lock(1)").await.unwrap();
     let blocked = "FROM pg_stat_activity WHERE wait_event = 'advisory'";

@@ -68,7 +68,7 @@ impl SandboxProcess {
         PathBuf::from(self.info_field("directory"))
     }
 
-    /// Runs `pushrail_binary` with the variables that the sandbox prints, and returns its stdout.
+    /// Runs `pushrail` with the variables that the sandbox prints, and returns its stdout.
     fn run(&self, args: &[&str]) -> String {
         let servers: Vec<&str> = self.info["servers"]
             .as_array()

@@ -19,7 +19,7 @@ use tonic::Code;
 
 use crate::test_env::WAIT_TIMEOUT;
 
-/// Runs `pushrail_binary` until it exits. If a node starts unexpectedly, `timeout` stops it and exits with 124.
+/// Runs `pushrail` until it exits. If a node starts unexpectedly, `timeout` stops it and exits with 124.
 fn run_until_exit(args: &[String], env: &[(&str, &str)]) -> Output {
     let mut command = Command::new("timeout");
     command

@@ -46,7 +46,7 @@ impl CliTerminal {
         }
     }
 
-    /// Runs a shell command, in which `pushrail_binary` is the binary under test and reads the latest state.
+    /// Runs a shell command, in which `pushrail` is the binary under test and reads the latest state.
     pub(crate) fn run(&self, line: &str) -> Output {
         let path = format!(
             "{}:{}",

@@ -199,7 +199,7 @@ impl Adapter for Amplitude {
     }
 }
 
-/// Parses the `parse_groups` setting.
+/// Parses the `groups` setting.
 fn parse_groups(members: &Map<String, Value>) -> Result<BTreeMap<String, String>, Vec<InvalidField>> {
     if members.len() > GROUPS_MAX {
         return Err(vec![InvalidField::new(

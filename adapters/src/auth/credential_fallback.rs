@@ -13,7 +13,8 @@ use crate::http::preview::RequestPreview;
 use crate::rules;
 use crate::spec::{AdapterSpec, BatchLimits};
 
-/// A `DestinationClient` (a configured destination that is ready to send) that falls back to the destination's previous credentials.
+/// A `DestinationClient` (a configured destination that is ready to send) that falls back to the destination's previous
+/// credentials.
 pub(crate) struct CredentialFallback {
     pub(crate) spec: &'static AdapterSpec,
     pub(crate) newest: Arc<dyn DestinationClient>,

@@ -219,7 +219,7 @@ impl OAuthClient {
         Ok(request)
     }
 
-    /// Returns `BearerAuth`, followed by a valid access token.
+    /// Returns `Bearer`, followed by a valid access token.
     pub(crate) async fn bearer_token(&self) -> Result<HeaderValue, SendError> {
         self.tokens.get_or_renew(self.fetch_token()).await
     }

@@ -1,5 +1,5 @@
-//! The node's `DestinationClient` (a configured destination that is ready to send) for a destination whose driver runs in a child
-//! process.
+//! The node's `DestinationClient` (a configured destination that is ready to send) for a destination whose driver runs
+//! in a child process.
 //!
 //! Invariant: a crash counts as a failed attempt only if the destination was alone in the child that crashed.
 
@@ -32,8 +32,8 @@ const CHILD_EXTRA_TIMEOUT: Duration = START_TIMEOUT.saturating_add(GRACE);
 type CachedSession = Mutex<Option<(Arc<DriverSession>, Instant)>>;
 
 pub(crate) struct DriverClient {
-    /// A `DestinationClient` for the same destination that runs in the node's own process. It is used only to get the batch limits
-    /// and to display requests, and never connects.
+    /// A `DestinationClient` for the same destination that runs in the node's own process. It is used only to get the
+    /// batch limits and to display requests, and never connects.
     local: Arc<dyn DestinationClient>,
     drivers: Arc<DriverPool>,
     streams: StreamConnector,
@@ -48,8 +48,8 @@ pub(crate) struct DriverClient {
 }
 
 impl DriverClient {
-    /// Returns a `DestinationClient` that runs the requests of `local` in a driver process. Returns `local` itself if the
-    /// destination type has no third-party driver, or if `net` has no driver processes.
+    /// Returns a `DestinationClient` that runs the requests of `local` in a driver process. Returns `local` itself if
+    /// the destination type has no third-party driver, or if `net` has no driver processes.
     pub(crate) fn wrap(
         local: Arc<dyn DestinationClient>,
         spec: &DestinationSpec,

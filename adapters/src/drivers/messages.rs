@@ -124,7 +124,7 @@ pub(super) struct WireBatch {
     pub(super) events: Vec<WireEvent>,
 }
 
-/// The protobuf form of a [`OutgoingEvent`]: one event to send.
+/// The protobuf form of an [`OutgoingEvent`]: one event to send.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct WireEvent {
     #[prost(string, tag = "1")]
@@ -261,8 +261,8 @@ pub(super) struct WireSendResult {
     excerpt_cut: bool,
     #[prost(string, tag = "4")]
     remote: String,
-    /// One length-delimited [`WireFailure`] for each event. The node stops decoding once it has one for each event in the
-    /// batch.
+    /// One length-delimited [`WireFailure`] for each event. The node stops decoding once it has one for each event in
+    /// the batch.
     #[prost(bytes = "bytes", tag = "5")]
     events: Bytes,
 }
@@ -282,7 +282,8 @@ impl WireSendResult {
         }
     }
 
-    /// Decodes a report into the `SendResult` for a batch of `batch_size` events. Returns `None` if the report is malformed.
+    /// Decodes a report into the `SendResult` for a batch of `batch_size` events. Returns `None` if the report is
+    /// malformed.
     pub(super) fn decode_result(encoded: Bytes, batch_size: usize) -> Option<SendResult> {
         let mut report = Self::decode(encoded).ok()?;
         let mut events = Vec::new();

@@ -23,8 +23,8 @@ use crate::fair_share::{FairShareLimiter, FairSharePermit};
 /// How often a request that needs a child process of its own checks whether one can be started.
 const SPARE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Identifies a destination. A destination can have several `DestinationClient` values, for deliveries, tests and previous
-/// credentials. They all have the same key.
+/// Identifies a destination. A destination can have several `DestinationClient` values, for deliveries, tests and
+/// previous credentials. They all have the same key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct DestinationKey {
     pub(super) tenant: String,

@@ -73,8 +73,8 @@ fn read_message(input: &mut impl Read) -> io::Result<MessageToChild> {
     MessageToChild::decode(Bytes::from(bytes)).map_err(io::Error::other)
 }
 
-/// The `DestinationClient` and the time limit of an open destination, or the `SendResult` that says why the destination could not be
-/// opened.
+/// The `DestinationClient` and the time limit of an open destination, or the `SendResult` that says why the destination
+/// could not be opened.
 type WorkerSession = Result<(Arc<dyn DestinationClient>, Duration), Box<SendResult>>;
 
 async fn serve(parent: Arc<ParentPipe>, mut messages: mpsc::UnboundedReceiver<MessageToChild>) {

@@ -27,8 +27,8 @@ use crate::net::connector::{HttpConnector, poll_with_served_flag};
 /// How long an unused connection can be reused. Most destinations receive only a few events a minute, and with a
 /// shorter time they would need a TLS handshake for many of them.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(90);
-/// The maximum number of idle connections for one `DestinationClient` (a configured destination). [`crate::net::connector`] limits
-/// the total for all destinations.
+/// The maximum number of idle connections for one `DestinationClient` (a configured destination).
+/// [`crate::net::connector`] limits the total for all destinations.
 const IDLE_PER_LINK_MAX: usize = 32;
 /// The HTTP/2 flow control windows for responses, per stream and per connection.
 const STREAM_WINDOW_BYTES: u32 = 64 * 1024;

@@ -104,8 +104,8 @@ impl SecretRedactor {
         }
     }
 
-    /// Masks the secrets in a body. If the body was truncated (`truncated`) in the middle of a secret, the start of that
-    /// secret at the end of the body is masked too.
+    /// Masks the secrets in a body. If the body was truncated (`truncated`) in the middle of a secret, the start of
+    /// that secret at the end of the body is masked too.
     pub(crate) fn redact_body(&self, body: &Bytes, truncated: bool) -> Bytes {
         let found = self.find_secrets(body, truncated);
         if found.is_empty() {
@@ -298,7 +298,7 @@ fn basic_auth_password(value: &str) -> Option<String> {
 }
 
 /// Returns the secret parts of a header: the whole value, the part after a scheme (`Bearer …`), and the values in a
-/// list (`session=…; pin=…`). A scheme such as `BearerAuth` or a name such as `session` is not masked on its own, because
+/// list (`session=…; pin=…`). A scheme such as `Bearer` or a name such as `session` is not masked on its own, because
 /// many responses contain these words.
 fn header_secrets(value: &str) -> impl Iterator<Item = &str> {
     let credentials = value.split_once(' ').map(|(_, rest)| rest.trim());

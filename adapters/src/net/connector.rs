@@ -1,6 +1,6 @@
-//! Creates the HTTP connections of a `DestinationClient` (a configured destination). All links share the TLS configuration,
-//! resolver, address guard and timeout, but each link tracks its own receiver's HTTP version and TLS session. This
-//! module also limits the number of pooled connections across all links.
+//! Creates the HTTP connections of a `DestinationClient` (a configured destination). All links share the TLS
+//! configuration, resolver, address guard and timeout, but each link tracks its own receiver's HTTP version and TLS
+//! session. This module also limits the number of pooled connections across all links.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -110,8 +110,8 @@ impl HttpConnector {
         }
     }
 
-    /// Returns a connector for a new `DestinationClient` (a configured destination). The connector knows nothing about the receiver
-    /// yet.
+    /// Returns a connector for a new `DestinationClient` (a configured destination). The connector knows nothing about
+    /// the receiver yet.
     pub(crate) fn for_new_destination(&self) -> Self {
         Self {
             link: Arc::default(),

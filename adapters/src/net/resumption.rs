@@ -1,6 +1,6 @@
-//! Keeps one TLS session for each `DestinationClient` (a configured destination), so that its next connection can resume the
-//! session. A resumed handshake skips certificate verification, which can cost more CPU time than the rest of a
-//! delivery.
+//! Keeps one TLS session for each `DestinationClient` (a configured destination), so that its next connection can
+//! resume the session. A resumed handshake skips certificate verification, which can cost more CPU time than the rest
+//! of a delivery.
 //!
 //! rustls's default session store is not used, because it holds only a few dozen servers and would share sessions
 //! between tenants.

@@ -65,8 +65,9 @@ pub fn tls_config(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
     build_tls_config(extra, HostNameCheck::Checked)
 }
 
-/// Like [`tls_config`], but skips the host name check for a certificate that is trusted because of `extra`. A certificate from
-/// a public authority must still match the server's name, because anyone can get one for their own domain.
+/// Like [`tls_config`], but skips the host name check for a certificate that is trusted because of `extra`. A
+/// certificate from a public authority must still match the server's name, because anyone can get one for their own
+/// domain.
 pub fn tls_config_for_any_name(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
     build_tls_config(extra, HostNameCheck::AnyIfPrivate)
 }

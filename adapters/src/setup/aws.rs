@@ -151,7 +151,7 @@ fn web_identity_steps(names: &mut DraftReader<'_>, allowed: &[(&str, String)]) -
     let Some(principal) = names.principal else {
         return vec![no_issuer_step()];
     };
-    // An ARN has the form `arn:arn_partition:service:region:account:resource`. That of a bucket has no account.
+    // An ARN has the form `arn:partition:service:region:account:resource`. That of a bucket has no account.
     let role = names.setting_or("role", "");
     let resource = allowed.first().map_or("", |(_, resource)| resource.as_str());
     let part = |index: usize| {

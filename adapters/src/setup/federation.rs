@@ -72,7 +72,7 @@ gcloud iam workload-identity-pools providers describe {provider} \
     vec![keyless, key]
 }
 
-/// Returns the steps of `azure_blob_steps`: one that creates the container, and one for each way to authenticate.
+/// Returns the steps of `azure_blob`: one that creates the container, and one for each way to authenticate.
 pub(super) fn azure_blob_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     let container = names.setting_or("container", "events");
     let account = names.setting("account");

@@ -25,7 +25,8 @@ fn column_definitions(
     column_definitions_with_key(columns, quote, types, &[], "")
 }
 
-/// Like [`column_definitions`], but the columns of an upsert `key` are the primary key. Its strings have the type `key_text`.
+/// Like [`column_definitions`], but the columns of an upsert `key` are the primary key. Its strings have the type
+/// `key_text`.
 fn column_definitions_with_key(
     columns: &[(String, EventPart)],
     quote: fn(&str) -> String,

@@ -28,7 +28,7 @@ pub(super) async fn build_request(
     })
 }
 
-/// A [`OutgoingEvent`] that borrows nothing. It has no overrides, because they apply only to webhooks.
+/// An [`OutgoingEvent`] that borrows nothing. It has no overrides, because they apply only to webhooks.
 struct OwnedEvent {
     event_id: String,
     delivery: DeliveryId,

@@ -53,8 +53,8 @@ pub(super) const KEY: FieldSpec = FieldSpec {
     form: ValueType::Text(TextFormat {
         description: "a template with `{digest}` for batches or `{id}` for single events, and optionally `{tenant}`, `{type}`, \
                 `{date}` and `{hour}`",
-        // The template is validated later, in `ObjectSettings::of`, because its required placeholders depend on the `objects`
-        // setting.
+        // The template is validated later, in `ObjectSettings::of`, because its required placeholders depend on the
+        // `objects` setting.
         check: |_| Ok(()),
     }),
     presence: FieldPresence::Default(""),

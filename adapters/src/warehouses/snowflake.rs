@@ -247,8 +247,8 @@ fn headers() -> HeaderMap {
     headers
 }
 
-/// Returns the `requestId`, a UUID, for one attempt. [`OutboundNetwork`] may send the same request twice. With `retry=true`,
-/// Snowflake recognizes the repeated id and does not run the statement again.
+/// Returns the `requestId`, a UUID, for one attempt. [`OutboundNetwork`] may send the same request twice. With
+/// `retry=true`, Snowflake recognizes the repeated id and does not run the statement again.
 ///
 /// Invariant: no two attempts have the same id. Otherwise Snowflake would skip a replay as a repeat, and the replay
 /// would not restore rows that were deleted since the last attempt.

@@ -1,6 +1,6 @@
-//! Tests that each `DestinationClient` (a configured destination that is ready to send) has its own connections, and so never waits
-//! behind another link's requests. Also tests that a cancelled request is never sent, and that a link's pooled
-//! connections are limited in number, are probed while idle, and are closed when the link is dropped.
+//! Tests that each `DestinationClient` (a configured destination that is ready to send) has its own connections, and so
+//! never waits behind another link's requests. Also tests that a cancelled request is never sent, and that a link's
+//! pooled connections are limited in number, are probed while idle, and are closed when the link is dropped.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -343,7 +343,8 @@ fn extract_assertion(seen: &RecordedRequest) -> String {
     found.unwrap().1.into_owned()
 }
 
-/// Returns a `OutboundNetwork` that resolves only these hosts, and sends their requests to a mock. Also returns those requests.
+/// Returns an `OutboundNetwork` that resolves only these hosts, and sends their requests to a mock. Also returns those
+/// requests.
 async fn network_with_mock_proxy(hosts: &[&str]) -> (OutboundNetwork, Arc<Mutex<Vec<RecordedRequest>>>) {
     let hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
     let pair = rcgen::generate_simple_self_signed(hosts.clone()).unwrap();

@@ -68,7 +68,7 @@ async fn exchanges_signed_jwt_and_renews_on_expiry() {
     }
 }
 
-/// Returns a `OutboundNetwork` that connects to a mock Google, whose tokens expire after `lifetime_secs` seconds.
+/// Returns an `OutboundNetwork` that connects to a mock Google, whose tokens expire after `lifetime_secs` seconds.
 async fn network_with_mock_google(
     lifetime_secs: u64,
     seen: Arc<Mutex<Vec<RecordedRequest>>>,

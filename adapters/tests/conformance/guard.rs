@@ -17,7 +17,7 @@ use crate::support::{
 };
 use crate::webhook::{class_and_cause, classify_result};
 
-/// Returns a `OutboundNetwork` that allows only public addresses, and resolves one name to loopback.
+/// Returns an `OutboundNetwork` that allows only public addresses, and resolves one name to loopback.
 fn public_only_network() -> OutboundNetwork {
     test_network_with(|config| {
         config.allowed_networks.clear();

@@ -235,7 +235,8 @@ pub(crate) fn uses_http(adapter: &dyn Adapter) -> bool {
     !["kafka", "rabbitmq", "nats", "postgres", "mysql", "mongodb"].contains(&adapter.spec().kind)
 }
 
-/// Returns a `DestinationClient` (a configured destination that is ready to send) that uses `adapter` to send to the test receiver.
+/// Returns a `DestinationClient` (a configured destination that is ready to send) that uses `adapter` to send to the
+/// test receiver.
 pub(crate) fn open_client(
     adapter: &dyn Adapter,
     receiver: &MockReceiver,

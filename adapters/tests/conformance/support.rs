@@ -239,7 +239,7 @@ pub(crate) fn closed_port() -> tokio::net::TcpSocket {
     socket
 }
 
-/// Returns a `OutboundNetwork` that allows loopback addresses and has short timeouts.
+/// Returns an `OutboundNetwork` that allows loopback addresses and has short timeouts.
 pub(crate) fn test_network() -> OutboundNetwork {
     test_network_with(|_| ())
 }

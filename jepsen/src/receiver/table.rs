@@ -44,8 +44,8 @@ pub(super) fn matching_passwords(passwords: &[String], headers: &HeaderMap) -> V
     matching.map(|(number, _)| number).collect()
 }
 
-/// Returns the response to an insert of `rows`. If any row has the event type `REJECTED_EVENT_TYPE`, the whole insert fails, and the
-/// error does not say which row caused it.
+/// Returns the response to an insert of `rows`. If any row has the event type `REJECTED_EVENT_TYPE`, the whole insert
+/// fails, and the error does not say which row caused it.
 pub(super) fn insert_response(rows: &[InsertedRow]) -> Response {
     if rows.iter().any(|row| row.event_type == REJECTED_EVENT_TYPE) {
         let code = [("x-clickhouse-exception-code", "27")];

@@ -82,8 +82,8 @@ fn ack_times(history: &History) -> Vec<Micros> {
 }
 
 /// Returns the longest gap between two acknowledgements, among the gaps that began between `from` and `until`. A gap
-/// that began up to `normal_gap` before `from` also counts, where `normal_gap` is the normal time between acknowledgements.
-/// Returns `None` if an even earlier gap lasted for the whole interval.
+/// that began up to `normal_gap` before `from` also counts, where `normal_gap` is the normal time between
+/// acknowledgements. Returns `None` if an even earlier gap lasted for the whole interval.
 fn longest_gap(times: &[Micros], normal_gap: Micros, from: Micros, until: Micros) -> Option<Micros> {
     let gaps = times.windows(2).filter_map(|pair| {
         let [begins, ends] = pair else { return None };

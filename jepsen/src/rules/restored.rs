@@ -85,7 +85,8 @@ mod tests {
     use crate::history::RestoreRecord;
     use crate::rules::fixtures::{find_violations, valid_history};
 
-    /// Returns a `RestoreRecord` record with the result `found`. Its backup began while the third event was being published.
+    /// Returns a `RestoreRecord` record with the result `found`. Its backup began while the third event was being
+    /// published.
     fn restore_record(found: Result<RestoredData, RestoreError>) -> RestoreRecord {
         RestoreRecord {
             backup_began: valid_history().publishes[2].began + 1,

@@ -23,8 +23,8 @@ const IN_FLIGHT_MAX: usize = 2_000;
 const RETRY_TIMEOUT: Duration = Duration::from_secs(120);
 /// The delay before a failed publish call is retried.
 const PAUSE: Duration = Duration::from_millis(200);
-/// One in this many events has the type `REJECTED_EVENT_TYPE`, which table receivers reject. The share is small, so that most batches
-/// contain at most one such event.
+/// One in this many events has the type `REJECTED_EVENT_TYPE`, which table receivers reject. The share is small, so
+/// that most batches contain at most one such event.
 const REJECTED_ONE_IN: u32 = 50;
 
 /// Publishes events.

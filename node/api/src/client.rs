@@ -140,8 +140,8 @@ impl Client {
     }
 
     /// Returns a client with longer timeouts, for calls in which the called node has to wait for other nodes. The
-    /// timeout for one node's response is raised to at least `response_timeout`. With [`Patience::Brief`], the deadline of the
-    /// whole call is also raised, to at least twice `response_timeout`.
+    /// timeout for one node's response is raised to at least `response_timeout`. With [`Patience::Brief`], the deadline
+    /// of the whole call is also raised, to at least twice `response_timeout`.
     #[must_use]
     pub fn waiting(&self, response_timeout: Duration) -> Self {
         let mut options = self.options;

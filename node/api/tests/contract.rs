@@ -15,6 +15,6 @@ fn descriptor_set_matches_committed_file() {
 
     assert!(
         found == pushrail_api::FILE_DESCRIPTOR_SET,
-        "the contract has changed: if it only grew, run UPDATE=1 tests/run the_descriptor_set"
+        "the contract has changed: if it only grew, run UPDATE=1 tests/run descriptor_set_matches"
     );
 }

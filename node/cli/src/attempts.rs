@@ -95,7 +95,7 @@ impl AttemptFilters {
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
     #[command(flatten)]
-    filters: AttemptFilters,
+    attempt_filters: AttemptFilters,
     #[command(flatten)]
     filters: FilterArgs,
     #[command(flatten)]
@@ -117,7 +117,7 @@ pub(crate) async fn run(session: &mut Session, command: AttemptsCommand) -> Resu
         order: list.filters.period.order(),
         event_type: list.filters.event_type.unwrap_or_default(),
         consistency: Some(list.fresh.consistency),
-        ..list.filters.into_request()
+        ..list.attempt_filters.into_request()
     };
     let page = |page_size, page_token| {
         session.client.list_attempts(ListAttemptsRequest {

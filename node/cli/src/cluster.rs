@@ -1,4 +1,4 @@
-//! `pushrail cluster`: the subcommands that need only the public API, such as `init` and `fetch_status`. `backup` and
+//! `pushrail cluster`: the subcommands that need only the public API, such as `init` and `status`. `backup` and
 //! `restore` are in `node/server`.
 
 mod members;

@@ -91,8 +91,8 @@ pub(crate) struct ExportPage<R> {
     pub(crate) applied: String,
 }
 
-/// Exports all rows that `fetch` returns. `description` identifies the export in the position file. `names` are the singular
-/// and the plural noun for its rows.
+/// Exports all rows that `fetch` returns. `description` identifies the export in the position file. `names` are the
+/// singular and the plural noun for its rows.
 pub(crate) async fn run<R: ExportRow>(
     session: &Session,
     export: &ExportFlags,

@@ -13,8 +13,8 @@ use crate::stdout::{self, PipeState};
 
 /// How long a node waits for new items before it returns an empty page.
 pub(crate) const LONG_POLL_WAIT: Duration = Duration::from_secs(20);
-/// The timeout of a call that waits for new items. It exceeds `LONG_POLL_WAIT` because, after a switch of nodes, the new node may
-/// first have to catch up with the previous node.
+/// The timeout of a call that waits for new items. It exceeds `LONG_POLL_WAIT` because, after a switch of nodes, the
+/// new node may first have to catch up with the previous node.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(28);
 /// The delay before trying again after no node responded.
 const RETRY_DELAY: Duration = Duration::from_millis(500);

@@ -197,7 +197,7 @@ pub(crate) async fn run(session: &mut Session, command: RoutesCommand) -> Result
             request,
         } => {
             // Send both fields. If only `pattern` were sent and it equaled the route's first pattern, the node would
-            // keep the existing list. If only `format_patterns` were sent, a node of an earlier release would ignore it.
+            // keep the existing list. If only `patterns` were sent, a node of an earlier release would ignore it.
             let changes = UpdateRouteRequest {
                 tenant: tenant.tenant,
                 route,

@@ -52,8 +52,8 @@ pub(super) fn redirect(to: &str) -> PageResult {
     Ok(PageReply::Raw(Redirect::to(to).into_response()))
 }
 
-/// Redirects to `to` after a change. `action` selects the success message. The URL also carries the change's consistency
-/// token, so that the next page includes the change, whichever node serves that page.
+/// Redirects to `to` after a change. `action` selects the success message. The URL also carries the change's
+/// consistency token, so that the next page includes the change, whichever node serves that page.
 pub(super) fn redirect_after_change(to: &str, action: &str, token: &str) -> PageResult {
     redirect(&build_url(to, &[("done", action), ("applied", token)]))
 }

@@ -81,7 +81,7 @@ impl Params {
         Ok(pushrail_api::convert::moment(micros).filter(|_| self.has(name)))
     }
 
-    /// Parses the field `parse_cause`. An unknown cause is rejected, because ignoring it would select all causes.
+    /// Parses the field `cause`. An unknown cause is rejected, because ignoring it would select all causes.
     pub(super) fn parse_cause(&self) -> Result<Cause, Status> {
         match self.get("cause") {
             "" => Ok(Cause::Unspecified),

@@ -128,8 +128,8 @@ impl HttpApi {
         Ok(json_response(&json))
     }
 
-    /// Authorizes a request for the gRPC method at `path`, and then reads its body. The returned `FairSharePermit` reserves the
-    /// request's memory, and must be kept until the call has finished.
+    /// Authorizes a request for the gRPC method at `path`, and then reads its body. The returned `FairSharePermit`
+    /// reserves the request's memory, and must be kept until the call has finished.
     async fn admit(
         &self,
         path: &str,

@@ -53,7 +53,8 @@ async fn serve_metrics(State(health): State<ProbeState>, headers: HeaderMap) -> 
     let text = match health.guard.authorize_metrics(&headers) {
         Ok(()) => health.metrics_handle.render(),
         // A restored cluster rejects Prometheus's key, which may have been revoked after the backup. The rejection
-        // itself reveals that the cluster awaits a resume, so return just that fact, as a metric that can raise an alert.
+        // itself reveals that the cluster awaits a resume, so return just that fact, as a metric that can raise an
+        // alert.
         Err(ApiError::KeyBeforeRestore) => format!("# TYPE {AWAITS_RESUME} gauge\n{AWAITS_RESUME} 1\n"),
         Err(error) => return HttpProblem::from_status(&status::from_read_error(error)).into_response(),
     };

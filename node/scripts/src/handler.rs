@@ -58,7 +58,8 @@ fn load_handler<'js>(ctx: &Ctx<'js>, source: &str) -> Result<Function<'js>, Eval
     const MISSING: &str =
         "the script must be a single expression, or a program that defines a function `handler`";
     // Invariant: a program without the word `handler` never runs, even if it would define the function under a computed
-    // name. `adapters/src/secret_exposure.rs` relies on this to detect the transforms that can send secrets to another URL.
+    // name. `adapters/src/secret_exposure.rs` relies on this to detect the transforms that can send secrets to another
+    // URL.
     if !source.contains("handler") {
         return Err(EvalError::Rejected(MISSING));
     }

@@ -47,8 +47,8 @@ impl Default for ScriptRunner {
 }
 
 impl ScriptRunner {
-    /// Creates a handle that runs the executable `program` as its child processes. That program must call [`run_script_process`] when
-    /// it is started with [`WORKER_ARGUMENT`].
+    /// Creates a handle that runs the executable `program` as its child processes. That program must call
+    /// [`run_script_process`] when it is started with [`WORKER_ARGUMENT`].
     pub fn with_program(program: impl Into<PathBuf>) -> Self {
         let program = program.into();
         Self {

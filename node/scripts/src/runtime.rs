@@ -51,7 +51,8 @@ pub(crate) fn new_context(payload_bytes: usize) -> Result<Context, ScriptFailure
 
 /// Evaluates the customer's code `text`, wrapped between `before` and `after`.
 ///
-/// Invariant: `text` begins on line 2 of the evaluated source. [`error_position`] relies on this to compute line numbers.
+/// Invariant: `text` begins on line 2 of the evaluated source. [`error_position`] relies on this to compute line
+/// numbers.
 pub(crate) fn evaluate<'js>(
     ctx: &Ctx<'js>,
     before: &str,
@@ -64,8 +65,8 @@ pub(crate) fn evaluate<'js>(
     ctx.eval_with_options(format!("{before}\n{text}\n{after}"), options)
 }
 
-/// Runs `step`, and converts any error to a `ScriptFailure`. Then runs all pending promise callbacks, so that none of them
-/// can run later, during another event.
+/// Runs `step`, and converts any error to a `ScriptFailure`. Then runs all pending promise callbacks, so that none of
+/// them can run later, during another event.
 pub(crate) fn catch_errors<T>(
     ctx: &Ctx<'_>,
     source: &str,
@@ -101,8 +102,8 @@ fn run_pending_jobs(ctx: &Ctx<'_>) {
     while ctx.drain_jobs().is_err() && !watchdog::is_expired() {}
 }
 
-/// Converts a thrown JavaScript value to a `ScriptFailure`. Reading the value may run getters that the script defined, so
-/// this function counts towards the script's time limit.
+/// Converts a thrown JavaScript value to a `ScriptFailure`. Reading the value may run getters that the script defined,
+/// so this function counts towards the script's time limit.
 pub(crate) fn describe_exception(thrown: &Value<'_>, source: &str) -> ScriptFailure {
     let message = to_text(thrown.clone()).unwrap_or_default();
     // QuickJS throws null if it has too little memory left to create an error object.

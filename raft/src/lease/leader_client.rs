@@ -221,8 +221,8 @@ impl LeaderClient {
             };
             match result {
                 Err(ReadError::NoLeader { .. }) if Instant::now() + RETRY_DELAY < deadline => {
-                    // Wait until the leader changes or `RETRY_DELAY` has passed, whichever comes first. If the channel is
-                    // closed, the next iteration handles that.
+                    // Wait until the leader changes or `RETRY_DELAY` has passed, whichever comes first. If the channel
+                    // is closed, the next iteration handles that.
                     timeout(RETRY_DELAY, leader.changed()).await.ok();
                 }
                 other => return other,

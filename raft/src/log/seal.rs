@@ -15,8 +15,8 @@ use raft_log::chunked_wal;
 
 use crate::log::origin::LogOrigin;
 
-/// The magic numbers of the `seals` file. It begins with `MAGIC_UNPURGED` if its checksums start at the log's first file, and
-/// with `MAGIC_PURGED` if the oldest files have been purged.
+/// The magic numbers of the `seals` file. It begins with `MAGIC_UNPURGED` if its checksums start at the log's first
+/// file, and with `MAGIC_PURGED` if the oldest files have been purged.
 const MAGIC_UNPURGED: [u8; 8] = *b"PRSEALS2";
 const MAGIC_PURGED: [u8; 8] = *b"PRSEALS3";
 const SEAL_BYTES: usize = 24;
@@ -56,7 +56,7 @@ pub(crate) enum ChecksumFileError {
     Foreign { path: PathBuf },
 }
 
-/// The open `checksums` file, which stores the length and checksum of each full log file.
+/// The open `seals` file, which stores the length and checksum of each full log file.
 #[derive(Debug)]
 pub(crate) struct ChecksumFile {
     file: File,

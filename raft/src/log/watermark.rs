@@ -151,8 +151,8 @@ impl Watermark {
         self.lock().generation
     }
 
-    /// Advances the watermark after a flush. `generation` is the value of `generation()` when the flush began. Does not sync the
-    /// file.
+    /// Advances the watermark after a flush. `generation` is the value of `generation()` when the flush began. Does not
+    /// sync the file.
     pub(crate) fn raise(
         &self,
         generation: u64,

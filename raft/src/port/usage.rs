@@ -27,8 +27,8 @@ const BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The memory that an open call is assumed to use.
 const CALL_BYTES: usize = 16 * 1024;
 /// A port that exceeds a limit first closes the connections of unidentified clients, but only until those clients
-/// together use at most `limit / STRANGERS_DIVISOR`. Every connection starts unidentified, so this leaves room for new
-/// connections.
+/// together use at most `limit / ANONYMOUS_SHARE_DIVISOR`. Every connection starts unidentified, so this leaves room
+/// for new connections.
 const ANONYMOUS_SHARE_DIVISOR: usize = 8;
 
 /// The connections of a port.

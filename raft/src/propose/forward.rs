@@ -1,5 +1,5 @@
-//! Implements `LeaderLink`, the batcher's connection to the leader. If this node is the leader, batches go directly to the
-//! local proposer. Otherwise they go over one streaming call to the leader.
+//! Implements `LeaderLink`, the batcher's connection to the leader. If this node is the leader, batches go directly to
+//! the local proposer. Otherwise they go over one streaming call to the leader.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Defines the batcher's interface to the leader. A `LeaderLink` is a connection to one leader. It sends batches, returns
-//! their outcomes, and notifies the batcher when it closes.
+//! Defines the batcher's interface to the leader. A `LeaderLink` is a connection to one leader. It sends batches,
+//! returns their outcomes, and notifies the batcher when it closes.
 
 use bytes::Bytes;
 use pushrail_model::ids::{BatchNumber, NodeId};
@@ -33,8 +33,8 @@ pub(crate) struct OutgoingBatch {
     pub can_wait: bool,
 }
 
-/// A connection that sends batches to one leader. It is opened with a [`ReplySender`], to which it reports the outcome of
-/// each batch that it accepted, until it closes.
+/// A connection that sends batches to one leader. It is opened with a [`ReplySender`], to which it reports the outcome
+/// of each batch that it accepted, until it closes.
 pub(crate) trait LeaderLink: Send + 'static {
     /// Sends a copy of a batch. Returns `false` if the link did not accept it.
     fn send(&mut self, copy: OutgoingBatch) -> bool;

@@ -22,7 +22,8 @@ pub(crate) struct ClockMonitor {
     time: Arc<LeaderClock>,
     leadership_transfer: LeadershipTransfer,
     stop: CancellationToken,
-    // The members whose offset was exported at the last check (`exported`), and those whose clock was skewed (`skewed`).
+    // The members whose offset was exported at the last check (`exported`), and those whose clock was skewed
+    // (`skewed`).
     exported: BTreeSet<NodeId>,
     skewed: BTreeSet<NodeId>,
     // Whether this node has already logged that writes are blocked and that no other node can take over as leader.

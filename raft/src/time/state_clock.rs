@@ -60,9 +60,9 @@ impl StateClock {
 
 /// Returns the time at which a new leader starts the state's clock.
 ///
-/// If the node knows the previous leader's time (`follower_time`), it continues from that time, because a forward jump would
-/// make retries come early and retry windows end early. Otherwise it uses the majority's wall clock time (`clocks`).
-/// The result is never before `state`, the time stored in the state.
+/// If the node knows the previous leader's time (`follower_time`), it continues from that time, because a forward jump
+/// would make retries come early and retry windows end early. Otherwise it uses the majority's wall clock time
+/// (`clocks`). The result is never before `state`, the time stored in the state.
 pub(crate) fn initial_time(
     state: Timestamp,
     clocks: Timestamp,
@@ -155,7 +155,8 @@ mod tests {
                 last = time;
             }
             let (passed, counted) = (now - 7, last.since(noon()).0);
-            // These bounds have a tolerance: the rate correction that accumulates in one more `REBASE_INTERVAL` interval.
+            // These bounds have a tolerance: the rate correction that accumulates in one more `REBASE_INTERVAL`
+            // interval.
             prop_assert!(counted <= passed + passed / SPEEDUP_DIVISOR + REBASE_INTERVAL.0 / SPEEDUP_DIVISOR, "{counted} of {passed}");
             prop_assert!(counted + REBASE_INTERVAL.0 >= passed - passed / SLOWDOWN_DIVISOR, "{counted} of {passed}");
         }

@@ -50,8 +50,8 @@ pub(crate) fn tenant_deleting(id: impl Display) -> Response {
     Response::Rejected(Rejection::TenantDeleting { id: id.to_string() })
 }
 
-/// Whether a request with the id `request_id` is a repeat of the stored request with the id `stored_id`. A request with an empty
-/// id is never a repeat.
+/// Whether a request with the id `request_id` is a repeat of the stored request with the id `stored_id`. A request with
+/// an empty id is never a repeat.
 pub(crate) fn is_repeated_request(request_id: &str, stored_id: &str) -> bool {
     !request_id.is_empty() && request_id == stored_id
 }

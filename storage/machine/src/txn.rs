@@ -208,8 +208,8 @@ impl<'t> ScanOverlay<'t> {
         Ok(self.flow)
     }
 
-    /// Returns whether a pending put or deletion overrides the stored row at `key`. For a put, this also calls `visitor`
-    /// with the new row.
+    /// Returns whether a pending put or deletion overrides the stored row at `key`. For a put, this also calls
+    /// `visitor` with the new row.
     fn emit_override(&mut self, key: &[u8], visitor: &mut RowVisitor<'_>) -> Result<bool, StoreError> {
         let Some((pending_key, row)) = self
             .rows

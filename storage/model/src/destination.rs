@@ -51,8 +51,8 @@ pub struct DestinationSpec {
     pub settings: Bytes,
     /// The credential: a JSON object, possibly encrypted with the nodes' key ring. It is never displayed or logged.
     pub credential: Bytes,
-    /// When the client certificate in the credential expires, or `None` if there is no certificate. It is stored here so
-    /// that reading it does not require decrypting the credential.
+    /// When the client certificate in the credential expires, or `None` if there is no certificate. It is stored here
+    /// so that reading it does not require decrypting the credential.
     pub certificate_expires: Option<Timestamp>,
     /// The retry policy.
     pub retry: RetryPolicy,

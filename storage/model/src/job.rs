@@ -134,7 +134,7 @@ pub enum SkipReason {
 
 /// The number of events that a backfill has skipped, for each [`SkipReason`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[expect(missing_docs, reason = "each field counts the `Skip` of the same name")]
+#[expect(missing_docs, reason = "each field counts the `SkipReason` of the same name")]
 pub struct SkipCounts {
     pub already_routed: u64,
     pub no_route: u64,

@@ -72,7 +72,8 @@ impl TableFamily {
     }
 }
 
-/// The key prefix of the store's metadata rows in [`TableFamily::Config`], such as the applied index and the membership.
+/// The key prefix of the store's metadata rows in [`TableFamily::Config`], such as the applied index and the
+/// membership.
 pub(crate) const META: u8 = 0;
 
 /// Returns a table's column family and key prefix.

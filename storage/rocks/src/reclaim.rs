@@ -60,9 +60,9 @@ impl RocksStore {
         self.int_property(Some(column_family), properties::LIVE_SST_FILES_SIZE)
     }
 
-    /// Compacts a column family to drop the rows that were deleted up to `sequence`, using at most `available_bytes` of free
-    /// disk space. The caller must first wait until all views from before `sequence` are closed, because a compaction
-    /// keeps the rows that an open view can see.
+    /// Compacts a column family to drop the rows that were deleted up to `sequence`, using at most `available_bytes` of
+    /// free disk space. The caller must first wait until all views from before `sequence` are closed, because a
+    /// compaction keeps the rows that an open view can see.
     pub fn compact_deleted(
         &self,
         column_family: TableFamily,
@@ -163,8 +163,8 @@ impl RocksStore {
     }
 
     /// Estimates how many bytes of table files a compaction writes before it frees any space. The estimate is normally
-    /// the files' current size. If that exceeds `available_bytes`, the function measures the live rows instead, which gives
-    /// a lower estimate when most rows have been deleted.
+    /// the files' current size. If that exceeds `available_bytes`, the function measures the live rows instead, which
+    /// gives a lower estimate when most rows have been deleted.
     fn estimate_output_bytes(
         &self,
         column_family: TableFamily,
@@ -263,9 +263,9 @@ fn files_worth_rewriting(files: &[BlobFile], table_bytes: u64, cost_max: u64) ->
     &files[..count]
 }
 
-/// Returns how many of `files` one step can rewrite within `available_bytes`. A step with more than one file may use only
-/// half of that space, because it may rewrite more files than planned. RocksDB is told to rewrite a fraction of all
-/// files, not a fixed number, and the step itself adds files.
+/// Returns how many of `files` one step can rewrite within `available_bytes`. A step with more than one file may use
+/// only half of that space, because it may rewrite more files than planned. RocksDB is told to rewrite a fraction of
+/// all files, not a fixed number, and the step itself adds files.
 fn count_fitting_files(files: &[BlobFile], available_bytes: u64) -> usize {
     let mut written = 0;
     let fits = |(index, file): &(usize, &BlobFile)| {

@@ -117,7 +117,8 @@ impl RocksStore {
         Ok(replaced)
     }
 
-    /// Compacts the keys of a column family that begin with the byte `prefix`, or the whole family if `prefix` is `None`.
+    /// Compacts the keys of a column family that begin with the byte `prefix`, or the whole family if `prefix` is
+    /// `None`.
     pub(crate) fn compact(
         &self,
         column_family: TableFamily,

@@ -228,7 +228,8 @@ impl RocksStore {
 
     /// Atomically flushes everything committed so far to disk, and waits for the flush to finish.
     ///
-    /// Like [`RocksStore::check_background_errors`], this also fails if an earlier background flush or compaction has failed.
+    /// Like [`RocksStore::check_background_errors`], this also fails if an earlier background flush or compaction has
+    /// failed.
     pub fn flush(&self) -> Result<(), StoreError> {
         let families: Vec<_> = TableFamily::ALL
             .into_iter()
@@ -242,8 +243,8 @@ impl RocksStore {
         self.check_background_errors(self.int_property(None, names::BACKGROUND_ERRORS)?)
     }
 
-    /// Fails if `background_errors`, the count from [`RocksProperties`], is not zero. RocksDB would retry a failed flush or
-    /// compaction, but a node must not continue on a disk that has lost a write.
+    /// Fails if `background_errors`, the count from [`RocksProperties`], is not zero. RocksDB would retry a failed
+    /// flush or compaction, but a node must not continue on a disk that has lost a write.
     pub fn check_background_errors(&self, background_errors: u64) -> Result<(), StoreError> {
         if background_errors == 0 {
             return Ok(());

@@ -91,8 +91,8 @@ pub(super) fn is_transient(code: &str) -> bool {
     transient.iter().any(|prefix| code.starts_with(prefix))
 }
 
-/// Returns the lifetime of temporary keys that expire at `expires_at`. If `expires_at` is missing, returns the lifetime that was
-/// requested from STS.
+/// Returns the lifetime of temporary keys that expire at `expires_at`. If `expires_at` is missing, returns the lifetime
+/// that was requested from STS.
 pub(super) fn remaining_lifetime(expires_at: Option<&str>, now: Timestamp) -> Duration {
     let expires_at = expires_at.and_then(|expires_at| expires_at.parse::<jiff::Timestamp>().ok());
     let micros = expires_at.and_then(|expires_at| u64::try_from(expires_at.as_microsecond()).ok());

@@ -202,7 +202,8 @@ impl MongoServerConfig {
         let options = self.options.iter();
         let options = options.filter(|(name, _)| {
             if self.uses_certificate_auth() {
-                // Such users always belong to `$external`, the driver's default, even if a TXT record names another source.
+                // Such users always belong to `$external`, the driver's default, even if a TXT record names another
+                // source.
                 name.as_str() != "authsource"
             } else {
                 !user.is_empty() || !name.starts_with("auth")

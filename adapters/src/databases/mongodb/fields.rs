@@ -34,7 +34,7 @@ pub(super) const FIELD: FieldSpec = FieldSpec {
     example: r#"{"order_id":"payload.order.id","total":"payload.order.total"}"#,
 };
 
-/// Reads the setting. Each part is a [`EventPart::Field`] or a [`EventPart::Attribute`].
+/// Reads the setting. Each part is an [`EventPart::Field`] or an [`EventPart::Attribute`].
 pub(super) fn parse_setting(members: &Map<String, Value>) -> Result<ColumnMapping, Vec<InvalidField>> {
     let (fields, mut errors) = columns::parse_entries(members);
     for (name, part) in &fields {

@@ -221,8 +221,8 @@ impl MySqlServer {
         let options = options
             .ip_or_hostname(address.ip().to_string())
             .tcp_port(address.port());
-        // Limit lock waits, so that a blocked statement ends even if `cancel_statement` cannot connect. Some proxies do not
-        // support these variables, so a non-fatal error is ignored.
+        // Limit lock waits, so that a blocked statement ends even if `cancel_statement` cannot connect. Some proxies do
+        // not support these variables, so a non-fatal error is ignored.
         let seconds = self.streams.total_timeout.as_secs() + 1;
         let lock_limits = format!(
             "SET SESSION lock_wait_timeout = CAST(LEAST(@@lock_wait_timeout, {seconds}) AS UNSIGNED), \

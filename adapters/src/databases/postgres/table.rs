@@ -21,8 +21,8 @@ use crate::settings::upsert_key::UpsertKey;
 
 mod upsert;
 
-/// The maximum number of tables whose `TableSchema` a connection caches. A table name with `{type}` can expand to any number
-/// of tables.
+/// The maximum number of tables whose `TableSchema` a connection caches. A table name with `{type}` can expand to any
+/// number of tables.
 const CACHED_SCHEMAS_MAX: usize = 64;
 const COLUMN_TYPES: &str = "SELECT attname::text, typoutput::text FROM pg_attribute JOIN pg_type t ON t.oid = atttypid \
                             WHERE attrelid = to_regclass($1) AND attnum > 0";

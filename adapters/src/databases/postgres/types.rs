@@ -10,8 +10,8 @@ use crate::cells::{ColumnKind, ColumnType, ColumnTypes, split_type};
 use crate::net::SendError;
 use crate::settings::columns::{self, ColumnMapping};
 
-/// A query that returns each column's name and type, whether it is `NOT NULL`, and its labels if it is an enum. A domain
-/// is replaced by its base type.
+/// A query that returns each column's name and type, whether it is `NOT NULL`, and its labels if it is an enum. A
+/// domain is replaced by its base type.
 const QUERY: &str = "SELECT attname::text, \
      format_type(base.oid, CASE WHEN own.typtype = 'd' THEN own.typtypmod ELSE atttypmod END), \
      attnotnull OR own.typnotnull, \

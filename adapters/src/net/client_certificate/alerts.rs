@@ -71,7 +71,8 @@ impl TlsAlertExplainer {
                 .then_some(CLOSED_AFTER_HANDSHAKE),
         };
         let explanation = match (alert.unwrap_or_default(), self.has_certificate) {
-            // With TLS 1.2, OpenSSL uses `HandshakeFailure` for a missing certificate. Both signs have other causes too.
+            // With TLS 1.2, OpenSSL uses `HandshakeFailure` for a missing certificate. Both signs have other causes
+            // too.
             ("HandshakeFailure" | CLOSED_AFTER_HANDSHAKE, false) => {
                 const HINT: &str = "; the server may require a client certificate";
                 // A driver process has already added the hint.

@@ -64,7 +64,7 @@ pub(super) struct PasswordLogin {
 pub(super) enum SaslCredential<'a> {
     Password(&'a PasswordLogin),
     Token {
-        /// `BearerAuth`, followed by the access token.
+        /// `Bearer`, followed by the access token.
         bearer: HeaderValue,
         extensions: &'a str,
     },

@@ -32,8 +32,8 @@ const GRACE_IF_SEEN: Duration = Duration::from_secs(30);
 const GRACE_IF_UNSEEN: Duration = Duration::from_secs(6);
 /// The pause between metadata requests while an attempt waits for an unknown topic to appear.
 const POLL_PAUSE: Duration = Duration::from_millis(500);
-/// The maximum number of topics whose `TopicHistory` is kept. It exceeds the number of events in the largest batch, so that
-/// all topics of a batch fit.
+/// The maximum number of topics whose `TopicHistory` is kept. It exceeds the number of events in the largest batch, so
+/// that all topics of a batch fit.
 const TOPICS_MAX: usize = 4096;
 
 /// One metadata response.

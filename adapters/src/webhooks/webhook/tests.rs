@@ -34,8 +34,8 @@ fn requests_match_golden_file() {
     assert_eq!(expected, actual, "look at the difference, then UPDATE=1");
 }
 
-/// Builds an `RequestTemplate` with custom headers. In `input`, `headers` holds the headers from the settings, and `hidden`
-/// holds those from the credential.
+/// Builds a `RequestTemplate` with custom headers. In `input`, `headers` holds the headers from the settings, and
+/// `hidden` holds those from the credential.
 fn request_template(url: &str, input: &str) -> RequestTemplate {
     let headers = |name: &str| {
         let json = input.lines().find_map(|line| line.strip_prefix(name));

@@ -107,8 +107,8 @@ impl LocalCluster {
                 }
                 tokio::time::sleep(POLL).await;
             }
-            // A node accepts connections before it has opened its data. Wait for a response, because forming the cluster
-            // fails if a node is slow to respond.
+            // A node accepts connections before it has opened its data. Wait for a response, because forming the
+            // cluster fails if a node is slow to respond.
             long_timeout_client(std::slice::from_ref(member))?
                 .cluster_status(v1::ClusterStatusRequest {})
                 .await

@@ -243,8 +243,8 @@ fn self_signed_acceptor(address: SocketAddr) -> Result<(TlsAcceptor, String), Bo
     Ok((Arc::new(config).into(), pair.cert.pem()))
 }
 
-/// Serves a listener's connections. A connection that gets no permit from `keep_alive_permits` is closed after one request, so that
-/// the receiver does not run out of file descriptors.
+/// Serves a listener's connections. A connection that gets no permit from `keep_alive_permits` is closed after one
+/// request, so that the receiver does not run out of file descriptors.
 async fn accept_loop(
     listener: TcpListener,
     tls: Option<TlsAcceptor>,

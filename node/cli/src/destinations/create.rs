@@ -104,8 +104,8 @@ pub(super) fn insert_setting(settings: &mut Map<String, Value>, kind: &str, name
     settings.insert(object.to_owned(), Value::Object(members));
 }
 
-/// Reads a credential from one of two files. The file at `credential_file` has the credential's full JSON object, and the file at
-/// `secret` has only the secret. Returns an empty string if neither path is given.
+/// Reads a credential from one of two files. The file at `credential_file` has the credential's full JSON object, and
+/// the file at `secret` has only the secret. Returns an empty string if neither path is given.
 pub(super) fn read_credential(
     credential_file: Option<&Path>,
     secret: Option<&Path>,

@@ -1,5 +1,5 @@
-//! Implements `pushrail destinations list`. Also defines the flags for a destination's general fields, which `apply_to_create`
-//! and `apply_to_update` share.
+//! Implements `pushrail destinations list`. Also defines the flags for a destination's general fields, which `create`
+//! and `update` share.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! The page that adds a destination in four steps: prepare the receiver, enter the settings, choose the events, and test
-//! and save. All steps are one form, and nothing is stored until it is saved.
+//! The page that adds a destination in four steps: prepare the receiver, enter the settings, choose the events, and
+//! test and save. All steps are one form, and nothing is stored until it is saved.
 
 use askama::Template;
 use pushrail_api::v1::{

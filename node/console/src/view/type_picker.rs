@@ -1,8 +1,8 @@
 //! A form control that selects event types. It has a checkbox for all events, a checkbox for each known type, and a
 //! text field for any other patterns. It works without JavaScript, and `type-picker.js` adds a search box.
 //!
-//! To use it, add [`build_field`] to a form and read the patterns with [`patterns_to_save`]. To preselect patterns, set the
-//! form value with the field's name to a comma-separated list.
+//! To use it, add [`build_field`] to a form and read the patterns with [`patterns_to_save`]. To preselect patterns, set
+//! the form value with the field's name to a comma-separated list.
 
 use std::collections::BTreeSet;
 

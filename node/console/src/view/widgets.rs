@@ -9,8 +9,8 @@ use pushrail_api::v1::{Attempt, Destination, DestinationState, HealthStatus, ver
 
 use crate::view::display;
 
-/// The maximum number of dots in a `AttemptDots`, which shows one dot per attempt. It equals the number of attempts under the
-/// default retry policy.
+/// The maximum number of dots in an `AttemptDots`, which shows one dot per attempt. It equals the number of attempts
+/// under the default retry policy.
 const DOTS_MAX: u32 = 11;
 
 /// A time in UTC, which `times.js` converts to the user's time zone.

@@ -184,8 +184,8 @@ impl AuthGuard {
         grant.sign(key_hash ^ self.0.session_secrets[0])
     }
 
-    /// Whether the grant's tenant is being deleted, has been deleted, or has been replaced by a new tenant with the same
-    /// name.
+    /// Whether the grant's tenant is being deleted, has been deleted, or has been replaced by a new tenant with the
+    /// same name.
     fn is_tenant_gone(&self, tenant: &TenantId, grant: &AccessGrant) -> Result<bool, ApiError> {
         let view = self.0.replica.view();
         Ok(

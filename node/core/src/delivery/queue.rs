@@ -37,7 +37,8 @@ pub(crate) enum QueueStep {
         /// The number of rows.
         limit: usize,
     },
-    /// Start this delivery, and report the result with [`DeliveryQueue::mark_started`], [`DeliveryQueue::mark_skipped`] or [`DeliveryQueue::hold_destination`].
+    /// Start this delivery, and report the result with [`DeliveryQueue::mark_started`], [`DeliveryQueue::mark_skipped`]
+    /// or [`DeliveryQueue::hold_destination`].
     Start {
         /// The destination.
         queue: QueueKey,
@@ -119,8 +120,8 @@ impl DeliveryQueue {
         self.update_state(queue, None);
     }
 
-    /// Like [`DeliveryQueue::mark_due`], but for a single new row that is due now. If the destination has no backlog, the
-    /// delivery can start without first reading the destination's rows from the store.
+    /// Like [`DeliveryQueue::mark_due`], but for a single new row that is due now. If the destination has no backlog,
+    /// the delivery can start without first reading the destination's rows from the store.
     pub(crate) fn add_due_row(&mut self, queue: QueueKey, row: ScheduleRow) {
         if !self.shards.contains(&queue.shard) || self.backlogs.contains_key(&queue) {
             return self.mark_due(queue, row.0);
@@ -225,8 +226,8 @@ impl DeliveryQueue {
         self.update_state(queue, Some(now));
     }
 
-    /// Notes that a [`QueueStep::Start`] sent all these rows in one request. The destination allows `concurrency` requests
-    /// at a time, and this request uses `slots` of the node's concurrency slots.
+    /// Notes that a [`QueueStep::Start`] sent all these rows in one request. The destination allows `concurrency`
+    /// requests at a time, and this request uses `slots` of the node's concurrency slots.
     pub(crate) fn mark_started(
         &mut self,
         queue: QueueKey,
@@ -310,8 +311,8 @@ impl DeliveryQueue {
         self.update_state(queue, Some(now));
     }
 
-    /// Puts back a row that a [`QueueStep::Start`] could not start, and stops starting deliveries for its destination. This
-    /// happens in these cases:
+    /// Puts back a row that a [`QueueStep::Start`] could not start, and stops starting deliveries for its destination.
+    /// This happens in these cases:
     /// - The destination is paused or disabled.
     /// - This node cannot decrypt the destination's credential.
     /// - The destination has a long-running attempt while its shard is being handed over.

@@ -80,8 +80,8 @@ impl RecorderHandle {
     }
 }
 
-/// Returns a handle, and the recorder's future, which the caller must spawn. The recorder calls `on_recorded` each time a
-/// proposal of attempts has been recorded. It exits when all handles are dropped and all attempts are recorded.
+/// Returns a handle, and the recorder's future, which the caller must spawn. The recorder calls `on_recorded` each time
+/// a proposal of attempts has been recorded. It exits when all handles are dropped and all attempts are recorded.
 pub(crate) fn new(
     replica: Replica,
     on_recorded: impl Fn(RecordedDeliveries) + Clone + Send + 'static,
@@ -121,8 +121,8 @@ async fn run(
                 }
             },
             () = async { sleep_until(due.unwrap_or_else(Instant::now)).await }, if due.is_some() => {}
-            // `propagate_panic` propagates a panic from the task. If the panic were swallowed, the task's attempts would never
-            // be recorded and nothing would report it.
+            // `propagate_panic` propagates a panic from the task. If the panic were swallowed, the task's attempts
+            // would never be recorded and nothing would report it.
             Some(task) = proposing.join_next() => {
                 let Some((urgency, (index, deliveries))) = propagate_panic(task) else { return };
                 // Allow the next proposal right away. It does not need to wait until this node has applied the current

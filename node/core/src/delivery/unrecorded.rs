@@ -51,8 +51,8 @@ impl UnrecordedDeliveries {
         self.by_age.insert((queue.shard, now, queue, seq));
     }
 
-    /// Returns the destinations in a shard whose attempts have been unrecorded for longer than `SLOW_ATTEMPT_THRESHOLD`. A destination
-    /// appears once for each such attempt.
+    /// Returns the destinations in a shard whose attempts have been unrecorded for longer than
+    /// `SLOW_ATTEMPT_THRESHOLD`. A destination appears once for each such attempt.
     pub(crate) fn slow_queues_in_shard(
         &self,
         shard: ShardId,

@@ -17,7 +17,8 @@ pub(super) fn call_deadline<T>(request: &Request<T>) -> Instant {
     deadline_within(request, CALL_TIMEOUT)
 }
 
-/// Returns the deadline of a call. It is normally `default_timeout` from now, but is earlier if the caller's timeout is shorter.
+/// Returns the deadline of a call. It is normally `default_timeout` from now, but is earlier if the caller's timeout is
+/// shorter.
 pub(super) fn deadline_within<T>(request: &Request<T>, default_timeout: Duration) -> Instant {
     let client_timeout = client_timeout(request.metadata()).unwrap_or(Duration::MAX);
     Instant::now() + default_timeout.min(client_timeout - RESPONSE_MARGIN.min(client_timeout / 4))

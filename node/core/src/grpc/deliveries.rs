@@ -1,5 +1,5 @@
-//! The `pushrail.v1.Deliveries` service, which lists deliveries and resends them, either individually (`selected`) or in
-//! bulk (`replays`, `recover` and `backfill`).
+//! The `pushrail.v1.Deliveries` service, which lists deliveries and resends them, either individually (`selected`) or
+//! in bulk (`replays`, `recover` and `backfill`).
 
 mod backfill;
 mod recover;

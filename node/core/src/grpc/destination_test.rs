@@ -72,7 +72,8 @@ fn result_to_proto(node: NodeId, result: DestinationTestResult) -> TestDestinati
     let response = convert::answer(&result.reply.observed, result.reply.protocol_and_headers());
     let observed = result.reply.observed;
     let mut detail = observed.detail;
-    // A database's error has no status, so it is not in `response`. It may quote the event, but a test event is not secret.
+    // A database's error has no status, so it is not in `response`. It may quote the event, but a test event is not
+    // secret.
     if response.is_none() && !observed.excerpt.is_empty() {
         detail = format!("{detail}: {}", String::from_utf8_lossy(&observed.excerpt));
         detail.truncate(detail.floor_char_boundary(pushrail_model::limits::DETAIL_BYTES_MAX));

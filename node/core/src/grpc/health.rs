@@ -164,8 +164,8 @@ pub(crate) struct GrpcHealth {
 }
 
 impl GrpcHealth {
-    /// Creates the health reporter. Until `track_readiness` runs, only the services that work without a cluster are reported as
-    /// serving.
+    /// Creates the health reporter. Until `track_readiness` runs, only the services that work without a cluster are
+    /// reported as serving.
     pub(super) async fn new(reporter: HealthReporter) -> Self {
         let this = Self { reporter };
         this.report(ServingLevel::NoCluster).await;

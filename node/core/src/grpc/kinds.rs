@@ -74,7 +74,8 @@ impl KindsService {
         Ok(query::issuer(&self.operations.replica().view())?.is_enabled())
     }
 
-    /// Returns the setup steps. If they need the tenant's subject, it is filled in for a caller that may read the tenant.
+    /// Returns the setup steps. If they need the tenant's subject, it is filled in for a caller that may read the
+    /// tenant.
     async fn steps_for_caller(
         &self,
         call: &Request<SetupKindRequest>,

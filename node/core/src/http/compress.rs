@@ -128,9 +128,9 @@ mod tests {
             );
             let mut plain = String::new();
             if is_compressed {
-                drop(GzDecoder::new(&body[..]).read_to_string(&mut plain).unwrap())
+                GzDecoder::new(&body[..]).read_to_string(&mut plain).unwrap();
             } else {
-                plain.push_str(std::str::from_utf8(&body).unwrap())
+                plain.push_str(std::str::from_utf8(&body).unwrap());
             }
             assert_eq!(plain, text);
         }

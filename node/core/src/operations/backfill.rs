@@ -40,7 +40,7 @@ pub(crate) struct BackfillSearch {
 }
 
 impl BackfillSearch {
-    /// Returns a search for counting, which covers as many events as it can `time_limit` the given time.
+    /// Returns a search for counting, which covers as many events as it can within `time_limit`.
     pub(crate) fn for_count(
         destination: DestinationNo,
         range: (EventSeq, EventSeq),

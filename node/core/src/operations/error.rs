@@ -153,8 +153,8 @@ pub(crate) enum ApiError {
     NoLeader { reason: String },
     /// This node's state is older than requested.
     Behind { reason: String },
-    /// This node is at capacity, or the tenant has used up its share of this node's capacity. `resource` names the resource
-    /// whose limit was reached, such as "filters to evaluate".
+    /// This node is at capacity, or the tenant has used up its share of this node's capacity. `resource` names the
+    /// resource whose limit was reached, such as "filters to evaluate".
     Busy { resource: &'static str },
     /// This node cannot run filters and transforms at the moment. The script itself is not the cause.
     ScriptsUnavailable { reason: String },

@@ -42,8 +42,8 @@ impl ApiOperations {
             .await
     }
 
-    /// Like [`ApiOperations::query_until`], but if `tenant` is given, the query first waits until that tenant is below its
-    /// limit on concurrent queries.
+    /// Like [`ApiOperations::query_until`], but if `tenant` is given, the query first waits until that tenant is below
+    /// its limit on concurrent queries.
     async fn query_with_tenant_limit<T: Send + 'static>(
         &self,
         freshness: Freshness,

@@ -52,8 +52,8 @@ impl TenantRouting {
         route_event(&self.routes, event_type, is_notice, filtered)
     }
 
-    /// Returns the filters to evaluate for an event of this type, in the order in which [`TenantRouting::route_event`] expects
-    /// their results.
+    /// Returns the filters to evaluate for an event of this type, in the order in which [`TenantRouting::route_event`]
+    /// expects their results.
     pub(crate) fn filters_for_type(&self, event_type: &EventType, is_notice: bool) -> Vec<Arc<str>> {
         let matching = self
             .filters

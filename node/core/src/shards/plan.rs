@@ -13,8 +13,9 @@ use pushrail_model::shard::{Partition, ShardId};
 use crate::shards::slots::SlotCounts;
 use crate::shards::spread::spread_extras;
 
-/// Returns the shards that should move, with their new nodes. `assignment` maps each shard to its owner, or to its next owner
-/// if it is already being moved. A shard is unassigned if it is missing from `assignment` or its node is not live.
+/// Returns the shards that should move, with their new nodes. `assignment` maps each shard to its owner, or to its next
+/// owner if it is already being moved. A shard is unassigned if it is missing from `assignment` or its node is not
+/// live.
 pub fn plan_moves(
     live: &BTreeSet<NodeId>,
     assignment: &BTreeMap<ShardId, NodeId>,

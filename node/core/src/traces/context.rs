@@ -58,7 +58,8 @@ fn parse_traceparent(text: &str) -> Option<TraceContext> {
     })
 }
 
-/// Combines the `tracestate` headers, and removes whole entries until the rest fits. Returns `None` if they are invalid.
+/// Combines the `tracestate` headers, and removes whole entries until the rest fits. Returns `None` if they are
+/// invalid.
 fn parse_tracestate(headers: &HeaderMap) -> Option<String> {
     let mut entries = Vec::new();
     let mut keys = Vec::new();

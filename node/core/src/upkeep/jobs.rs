@@ -146,8 +146,8 @@ fn next_steps(view: &dyn StoreReader, scheduler: &mut JobSchedulerState) -> Resu
     scheduler.last = running
         .last()
         .map(|(partition, tenant, job)| (*partition, *tenant, job.number));
-    // If this round covers all running jobs, any entry in `scheduler` for another job or destination is obsolete and can
-    // be discarded.
+    // If this round covers all running jobs, any entry in `scheduler` for another job or destination is obsolete and
+    // can be discarded.
     let running_all = running.len() < JOBS_MAX;
     let mut checked_all = running_all;
     let mut heads = HashMap::new();

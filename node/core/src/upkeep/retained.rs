@@ -40,8 +40,8 @@ pub(super) async fn delete_unneeded(retention: &RetentionRun) -> Result<u64, Ret
     }
 }
 
-/// Continues the scan at `cursor`. Returns the position at which to continue afterwards and the next command to propose,
-/// or `None` if the scan is complete.
+/// Continues the scan at `cursor`. Returns the position at which to continue afterwards and the next command to
+/// propose, or `None` if the scan is complete.
 fn scan_from(
     read: &dyn StoreReader,
     tenants: &[TenantRetention],

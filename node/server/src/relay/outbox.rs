@@ -214,7 +214,7 @@ impl<'a> Outbox<'a> {
     }
 }
 
-/// Parses the column `parse_attributes`.
+/// Parses the column `attributes`.
 fn parse_attributes(text: Option<&str>) -> Result<Vec<(String, String)>, String> {
     let Some(text) = text.filter(|text| *text != "null") else {
         return Ok(Vec::new());

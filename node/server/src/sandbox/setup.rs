@@ -187,7 +187,8 @@ mod tests {
     use super::*;
     use pushrail_api::reasons::{ALREADY_EXISTS, Reason, TENANT_NOT_FOUND};
 
-    /// Runs `create_if_missing` against these responses, in order. Returns whether it succeeded, and the request IDs that it used.
+    /// Runs `create_if_missing` against these responses, in order. Returns whether it succeeded, and the request IDs
+    /// that it used.
     async fn create_with_responses(responses: &[Result<(), Reason>]) -> (bool, Vec<String>) {
         let request_ids = RefCell::new(Vec::new());
         let call = |request_id| {

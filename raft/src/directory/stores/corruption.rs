@@ -45,8 +45,8 @@ async fn stopped_node_dir(node: u64) -> tempfile::TempDir {
     stopped_node_dir_with_purge(node, None).await
 }
 
-/// Like `stopped_node_dir`, but also purges the log up to the index `purged`. The purge happens once ten entries have been
-/// written after that index.
+/// Like `stopped_node_dir`, but also purges the log up to the index `purged`. The purge happens once ten entries have
+/// been written after that index.
 async fn stopped_node_dir_with_purge(node: u64, purged: Option<u64>) -> tempfile::TempDir {
     let root = tempfile::tempdir().unwrap();
     let mut stores = open_stores(root.path(), node).unwrap();

@@ -128,8 +128,8 @@ fn leader_clock_jump_blocks_timestamps() {
         panic!("{observation:?}");
     };
     assert_eq!(transfer_candidates.len(), 2);
-    // Check only the first digit of the offset. This message is created slightly later than `reason`, so the exact offset
-    // may differ.
+    // Check only the first digit of the offset. This message is created slightly later than `reason`, so the exact
+    // offset may differ.
     let message = observation.skew_message.unwrap_or_default();
     assert!(message.contains("node 1 +3"), "{message}");
 

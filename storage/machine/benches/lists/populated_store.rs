@@ -280,7 +280,7 @@ impl PopulatedStore {
     }
 }
 
-/// Returns a unique string for an event, which serves as both its `order_id` attribute and its idempotency key.
+/// Returns a unique string for an event, which serves as both its `order` attribute and its idempotency key.
 pub(crate) fn order_id(entry: u64, position: usize) -> String {
     format!("{entry}-{position}")
 }

@@ -25,7 +25,8 @@ use crate::tables::{self, names};
 pub struct ExpireDeadLetters {
     /// The partition.
     pub partition: Partition,
-    /// The dead letters, at most [`pushrail_model::limits::UPKEEP_DEAD_LETTERS_MAX`]. Those that have not expired are kept.
+    /// The dead letters, at most [`pushrail_model::limits::UPKEEP_DEAD_LETTERS_MAX`]. Those that have not expired are
+    /// kept.
     pub letters: Vec<DeadLetterRef>,
     /// The actor for the change log. If `None`, no change log entry is written.
     pub actor: Option<Actor>,

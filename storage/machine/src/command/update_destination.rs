@@ -138,8 +138,8 @@ pub(super) fn handle(
     ))
 }
 
-/// Returns the keys of a destination's dead letters. It returns at most `LETTERS_MAX + 1`, so that the caller can tell
-/// whether the limit is exceeded.
+/// Returns the keys of a destination's dead letters. It returns at most `DEAD_LETTERS_MAX + 1`, so that the caller can
+/// tell whether the limit is exceeded.
 fn dead_letter_keys(
     read: &dyn StoreReader,
     destination_key: &DestinationKey,

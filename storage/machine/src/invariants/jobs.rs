@@ -70,7 +70,7 @@ pub(super) fn check_backfills(
         let is_changed = new.decisions.iter().any(|decision| decision.backfill.is_some());
         check.expect(
             !is_changed || mark.is_some_and(|BackfillWatermark(before)| key.seq < before),
-            || format!("the event {key:?} was backfilled, but the tenant's `Backfilled` mark {mark:?} does not cover it"),
+            || format!("the event {key:?} was backfilled, but the tenant's `BackfillWatermark` mark {mark:?} does not cover it"),
         );
         Ok(tables::continue_if(true))
     })

@@ -152,9 +152,9 @@ fn check_tenant_removals(check: &mut InvariantChecker, read: &dyn StoreReader) -
     Ok(())
 }
 
-/// Checks that each `DestinationRemoval` row belongs to a removed destination, and that a removed destination without such a row
-/// has no open deliveries. Also checks that the numbers of objects are not reused, and that the change log matches its
-/// index by time.
+/// Checks that each `DestinationRemoval` row belongs to a removed destination, and that a removed destination without
+/// such a row has no open deliveries. Also checks that the numbers of objects are not reused, and that the change log
+/// matches its index by time.
 pub(super) fn check_removals_and_changes(
     check: &mut InvariantChecker,
     read: &dyn StoreReader,
@@ -178,7 +178,7 @@ pub(super) fn check_removals_and_changes(
         let counts = crate::tables::get(read, &counts)?.unwrap_or_default();
         let is_drained = (counts.scheduled, counts.dead) == (0, 0);
         check.expect(is_drained || removals.contains(&removal), || {
-            format!("{key:?} was removed and still has scheduled or dead deliveries, but has no `Removal` row to get \
+            format!("{key:?} was removed and still has scheduled or dead deliveries, but has no `DestinationRemoval` row to get \
                  them cancelled")
         });
         removed.insert(removal);

@@ -50,7 +50,8 @@ pub fn resolve_keys(
 }
 
 /// Tries to find the key of the delivery `id` without reading its event, by trying each of `destinations`. An event has
-/// one delivery per destination, so a delivery of the event whose `destination_index` equals `id.place` is the right one.
+/// one delivery per destination, so a delivery of the event whose `destination_index` equals `id.place` is the right
+/// one.
 fn probe_destinations(
     read: &dyn StoreReader,
     tenant: TenantNo,

@@ -111,8 +111,8 @@ pub fn explain(
     Ok(Some(ExplainedEvent { event, deliveries }))
 }
 
-/// Attaches each transform result to the first attempt that sent that result. `remaining_bytes` is the number of bytes that may
-/// still be attached, and decreases with each result.
+/// Attaches each transform result to the first attempt that sent that result. `remaining_bytes` is the number of bytes
+/// that may still be attached, and decreases with each result.
 fn attach_transform_results(
     read: &dyn StoreReader,
     records: &mut [AttemptRecord],
@@ -156,9 +156,9 @@ fn blocking_event(
     }))
 }
 
-/// Whether a delivery's event has the type `expected`. `recorded` is the event type that is stored with an attempt or dead
-/// letter. Rows that older versions wrote do not store the type, so for those rows this function reads the event. It
-/// returns `false` if that event has been deleted.
+/// Whether a delivery's event has the type `expected`. `recorded` is the event type that is stored with an attempt or
+/// dead letter. Rows that older versions wrote do not store the type, so for those rows this function reads the event.
+/// It returns `false` if that event has been deleted.
 pub(crate) fn has_event_type<T>(
     read: &dyn StoreReader,
     delivery_key: &DeliveryKey,

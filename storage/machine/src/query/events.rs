@@ -153,8 +153,8 @@ enum MatchResult<T> {
     PageFull,
 }
 
-/// Lists a tenant's events. `from` is the previous page's `next`, or a cursor from [`EventsEnd::cursor`]. `to_row` converts each
-/// event to a row of the page. If `to_row` returns `None`, the page ends before that event.
+/// Lists a tenant's events. `from` is the previous page's `next`, or a cursor from [`EventsEnd::cursor`]. `to_row`
+/// converts each event to a row of the page. If `to_row` returns `None`, the page ends before that event.
 pub fn list<T>(
     read: &dyn StoreReader,
     tenant_key: (Partition, TenantNo),

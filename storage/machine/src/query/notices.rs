@@ -217,9 +217,9 @@ fn health_notices(
     Ok(notices.collect())
 }
 
-/// Returns one notice per cause for a destination's dead letters in the minute that starts at `minute_start`. A dead letter
-/// is not counted if its event is itself a notice. Otherwise each undeliverable notice would trigger another one,
-/// endlessly.
+/// Returns one notice per cause for a destination's dead letters in the minute that starts at `minute_start`. A dead
+/// letter is not counted if its event is itself a notice. Otherwise each undeliverable notice would trigger another
+/// one, endlessly.
 fn dead_letter_notices(
     read: &dyn StoreReader,
     destination_ref: DestinationRef,

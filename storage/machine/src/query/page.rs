@@ -23,11 +23,11 @@ pub struct PageBudget {
     pub reads: usize,
 }
 
-/// Every `BYTES_PER_READ` bytes of a value count as one extra read against the `PageBudget`, because reading a large payload
-/// costs as much as reading many small rows.
+/// Every `BYTES_PER_READ` bytes of a value count as one extra read against the `PageBudget`, because reading a large
+/// payload costs as much as reading many small rows.
 const BYTES_PER_READ: usize = 16 * 1024;
-/// Every `KEYS_PER_READ` skipped index keys count as one read against the `PageBudget`, because adjacent keys are cheap to
-/// read.
+/// Every `KEYS_PER_READ` skipped index keys count as one read against the `PageBudget`, because adjacent keys are cheap
+/// to read.
 const KEYS_PER_READ: usize = 16;
 
 /// Builds a page row by row, and tracks its cursor and its remaining read budget.

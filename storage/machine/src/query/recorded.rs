@@ -30,8 +30,8 @@ const RECORDING_DELAY_MAX: Span = Span::DAY;
 /// later than its recording time, so a search by start time ends this long after the requested range.
 const CLOCK_SKEW_MAX: Span = Span::from_secs(60);
 
-/// Lists attempts in recording order. `from` is the previous page's `next`, or an [`AttemptsEnd::cursor`]. The filter's time
-/// range applies to the recording time.
+/// Lists attempts in recording order. `from` is the previous page's `next`, or an [`AttemptsEnd::cursor`]. The filter's
+/// time range applies to the recording time.
 pub fn list(
     read: &dyn StoreReader,
     tenant_key: (Partition, TenantNo),

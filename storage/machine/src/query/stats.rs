@@ -35,8 +35,8 @@ pub struct MinuteStats {
     pub counts: AttemptCounters,
 }
 
-/// Calls `visitor` with the counters of each destination and minute, from the minute that contains `since` up to `until`.
-/// The hours are visited in order.
+/// Calls `visitor` with the counters of each destination and minute, from the minute that contains `since` up to
+/// `until`. The hours are visited in order.
 pub fn scan_minutes(
     read: &dyn StoreReader,
     scope: StatsScope,

@@ -56,8 +56,8 @@ use crate::payloads::machine_with_private_events;
 use crate::samples;
 use crate::test_machine::{START_TIME, TestMachine};
 
-/// Checks that `actual`, the actual bytes, equals the contents of the golden file `name`, and returns those contents. If
-/// `UPDATE=1` is set, a missing file is first created from `actual`.
+/// Checks that `actual`, the actual bytes, equals the contents of the golden file `name`, and returns those contents.
+/// If `UPDATE=1` is set, a missing file is first created from `actual`.
 fn assert_golden(name: &str, actual: &[u8]) -> Bytes {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
         .join("golden")
@@ -374,8 +374,8 @@ fn job_response_encoding_is_stable() {
 
 #[test]
 fn table_encoding_is_stable_and_round_trips() {
-    // Check several test states. The golden files of `full_world` must never change, so features that were added later
-    // create their rows in separate states.
+    // Check several test states. The golden files of `basic_fixture` must never change, so features that were added
+    // later create their rows in separate states.
     let machines = [
         ("", machine_with_basic_rows()),
         ("kept-", machine_after_retention()),

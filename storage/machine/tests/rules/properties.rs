@@ -78,8 +78,8 @@ fn apply_in_memory(entries: &[Entry], commit_sizes: &[usize]) -> (StateDigest, V
     (digest(&store).unwrap(), all)
 }
 
-/// Like `apply_in_memory`, but applies the entries to RocksDB, and reopens the database between some commits. As on a real
-/// node, applying resumes after the applied index that is stored in the database.
+/// Like `apply_in_memory`, but applies the entries to RocksDB, and reopens the database between some commits. As on a
+/// real node, applying resumes after the applied index that is stored in the database.
 fn apply_on_disk(
     entries: &[Entry],
     commit_sizes: &[usize],

@@ -150,7 +150,7 @@ fn format_span(span: Span) -> String {
     if text.is_empty() { "0s".to_owned() } else { text }
 }
 
-/// Runs a `run_show_command` command: `show e1`, `show acme/hook`, `show due acme/hook`, `show dead acme`, `show causes acme`,
+/// Runs a `show` command: `show e1`, `show acme/hook`, `show due acme/hook`, `show dead acme`, `show causes acme`,
 /// `show jobs acme`, `show shard acme/hook`, `show sessions`, `show changes acme`, `show changes`,
 /// `show credentials acme/hook` or `show clock`.
 pub(crate) fn run_show_command(machine: &TestMachine, args: &[&str]) -> Vec<String> {

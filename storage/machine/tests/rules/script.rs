@@ -1,9 +1,9 @@
-//! The scenario language. Each line runs one action and returns its output. `ScenarioRunner::run_line` defines the actions, such as
-//! `wait 5s`, `tenant acme request=r1 keys=1h dead=2d`, `destination acme/hook`, `route acme all pattern=** to=hook`,
-//! `publish acme order.paid body=x key=k revision=3`, `attempt e1/hook delivered`,
-//! `attempt e1/hook failed 500 retry=5s`, `pause acme/hook`, `resume acme/hook`, `replay acme e1/hook`,
-//! `discard acme e1/hook by=ann`, `job replay acme/hook`, `advance acme job=1 take=2 read=9`, `cancel acme job=1`,
-//! `count read=9`, `give …`, `batch … | …`, `show …`, and `upkeep by=retention` (which deletes all expired rows).
+//! The scenario language. Each line runs one action and returns its output. `ScenarioRunner::run_line` defines the
+//! actions, such as `wait 5s`, `tenant acme request=r1 keys=1h dead=2d`, `destination acme/hook`, `route acme all
+//! pattern=** to=hook`, `publish acme order.paid body=x key=k revision=3`, `attempt e1/hook delivered`, `attempt
+//! e1/hook failed 500 retry=5s`, `pause acme/hook`, `resume acme/hook`, `replay acme e1/hook`, `discard acme e1/hook
+//! by=ann`, `job replay acme/hook`, `advance acme job=1 take=2 read=9`, `cancel acme job=1`, `count read=9`, `give …`,
+//! `batch … | …`, `show …`, and `upkeep by=retention` (which deletes all expired rows).
 
 mod settings;
 

@@ -1,5 +1,5 @@
-//! `TestMachine`, the state that tests run commands on. It is kept in memory, applies entries one by one, and checks all
-//! invariants after each entry.
+//! `TestMachine`, the state that tests run commands on. It is kept in memory, applies entries one by one, and checks
+//! all invariants after each entry.
 
 use std::collections::BTreeSet;
 

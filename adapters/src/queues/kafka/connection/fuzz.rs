@@ -1,4 +1,4 @@
-//! Fuzzes the parsers of a broker's responses and of the setting `parse_brokers`.
+//! Fuzzes the parsers of a broker's responses and of the setting `brokers`.
 
 use std::io::Cursor;
 

@@ -218,7 +218,7 @@ fn parse_after(tenant: &TenantId, id: &str) -> Result<Option<EventSeq>, ApiError
     }
 }
 
-/// Parses the paging fields. A page token stays valid if `include_payloads` or `wait` changes.
+/// Parses the paging fields. A page token stays valid if `payloads` or `wait` changes.
 fn parse_page_request(request: &ListEventsRequest) -> Result<PageRequest, ApiError> {
     let filter = ListEventsRequest {
         payloads: false,

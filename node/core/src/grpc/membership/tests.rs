@@ -15,8 +15,8 @@ fn node_addresses(node: u64) -> NodeAddresses {
     }
 }
 
-/// Returns a `MembershipView` with nodes 1 to 3. `unresponsive` lists the nodes that do not respond. `desired` lists the membership
-/// changes that were requested earlier.
+/// Returns a `MembershipView` with nodes 1 to 3. `unresponsive` lists the nodes that do not respond. `desired` lists
+/// the membership changes that were requested earlier.
 fn three_members(unresponsive: &[u64], desired: &[(u64, DesiredStatus)]) -> MembershipView {
     let current = [1, 2, 3].map(|node| MemberStatus {
         node: NodeId(node),

@@ -86,8 +86,8 @@ impl ApiOperations {
         }
     }
 
-    /// Returns when the client certificate in a decrypted credential expires. An expired certificate is rejected, unless
-    /// its expiry is `stored`, so that the rest of the credential can still be changed.
+    /// Returns when the client certificate in a decrypted credential expires. An expired certificate is rejected,
+    /// unless its expiry is `stored`, so that the rest of the credential can still be changed.
     pub(super) fn certificate_expiry(
         &self,
         credential: &[u8],
@@ -103,8 +103,8 @@ impl ApiOperations {
         }
     }
 
-    /// Returns the fields that this request set in the destination's current credential, except for a client certificate
-    /// and its key.
+    /// Returns the fields that this request set in the destination's current credential, except for a client
+    /// certificate and its key.
     ///
     /// If the request is a retry, a later request may have replaced the credential in the meantime. No fields are
     /// returned then, because the newer values belong to another caller.

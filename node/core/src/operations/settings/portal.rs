@@ -59,7 +59,7 @@ pub(crate) fn to_proto(settings: PortalSettings) -> v1::PortalSettings {
     }
 }
 
-/// Reads the field `parse_theme` of a request. Returns `None` if the request specifies no theme.
+/// Reads the field `theme` of a request. Returns `None` if the request specifies no theme.
 pub(crate) fn parse_theme(number: i32) -> Result<Option<Theme>, &'static str> {
     match v1::Theme::try_from(number) {
         Ok(v1::Theme::Unspecified) => Ok(None),

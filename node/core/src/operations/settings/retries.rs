@@ -5,7 +5,8 @@ use pushrail_model::retry::{RetryDelays, RetryPolicy};
 
 use crate::operations::settings::validator::FieldValidator;
 
-/// Returns the `current` retry policy with the fields in `requested` applied. Fields that `requested` omits keep their values.
+/// Returns the `current` retry policy with the fields in `requested` applied. Fields that `requested` omits keep their
+/// values.
 pub(super) fn merge_policy(
     requested: Option<&v1::RetryPolicy>,
     current: RetryPolicy,

@@ -128,8 +128,8 @@ impl ApiOperations {
         let stored_tenant = self
             .read_current(&change, deadline, |_, tenant| Ok(Some(tenant.clone())))
             .await?;
-        // It is safe to fill in values from `stored_tenant`. If the tenant changes in the meantime, its version changes too,
-        // and the command is rejected.
+        // It is safe to fill in values from `stored_tenant`. If the tenant changes in the meantime, its version changes
+        // too, and the command is rejected.
         let current = if request.retention_reset {
             Retention::default()
         } else {

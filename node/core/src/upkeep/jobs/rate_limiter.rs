@@ -38,7 +38,8 @@ impl JobRateLimiter {
         limiter
     }
 
-    /// Returns how many deliveries the next step may process, or 0 if it must wait. `processed` is the job's total so far.
+    /// Returns how many deliveries the next step may process, or 0 if it must wait. `processed` is the job's total so
+    /// far.
     pub(super) fn next_allowance(&mut self, processed: u64, now: Instant) -> usize {
         let waited = now.saturating_duration_since(self.at).min(BURST_WINDOW);
         let waited = u64::try_from(waited.as_micros()).unwrap_or(DELIVERY_COST);

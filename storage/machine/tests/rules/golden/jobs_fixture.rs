@@ -24,8 +24,8 @@ pub(crate) fn machine_with_jobs() -> TestMachine {
     build_jobs_machine(|command| command)
 }
 
-/// Builds the same state as `machine_with_jobs`, but first passes each command that a user would issue through `add_actor`,
-/// which may add an actor to it.
+/// Builds the same state as `machine_with_jobs`, but first passes each command that a user would issue through
+/// `add_actor`, which may add an actor to it.
 pub(super) fn build_jobs_machine(add_actor: impl Fn(Command) -> Command) -> TestMachine {
     let mut machine = TestMachine::new();
     machine.run(samples::tenant("acme", "r1"));
