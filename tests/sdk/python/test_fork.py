@@ -9,6 +9,7 @@ import signal
 import traceback
 from collections.abc import Callable, Iterator
 from typing import Any
+from unittest import mock
 
 import httpx
 import pytest
@@ -162,6 +163,31 @@ def test_child_rejects_used_http_client(is_async: bool, address: str) -> None:
     join(spawn(work))
 
     assert caller.connection() == parent
+
+
+def test_child_rejects_used_transport(is_async: bool, address: str) -> None:
+    transport: Any = httpx.AsyncHTTPTransport() if is_async else httpx.HTTPTransport()
+    caller = Caller(is_async, address, lambda: (httpx.AsyncClient if is_async else httpx.Client)(transport=transport))
+    parent = caller.connection()
+
+    def work() -> None:
+        with pytest.raises(RuntimeError, match="before a fork"):
+            caller.connection()
+
+    join(spawn(work))
+
+    assert caller.connection() == parent
+
+
+def test_uses_patched_client_class(address: str) -> None:
+    http = httpx.Client()
+    with mock.patch("httpx.Client", return_value=http):
+        caller = Caller(False, address)
+
+    caller.connection()
+    caller.close()
+
+    assert http.is_closed
 
 
 def test_child_accepts_unused_http_client(is_async: bool, address: str) -> None:

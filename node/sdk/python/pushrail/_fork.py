@@ -9,8 +9,12 @@ import weakref
 from collections.abc import Callable
 from typing import Any, Generic, TypeAlias, TypeVar
 
+import httpx
+
 T = TypeVar("T")
 Process: TypeAlias = tuple[int, int]
+
+_POOL_TYPES = (httpx.HTTPTransport, httpx.AsyncHTTPTransport)
 
 _fork_count = 0
 _instances: "weakref.WeakSet[PerProcess[Any]]" = weakref.WeakSet()
@@ -38,10 +42,14 @@ class PerProcess(Generic[T]):
 def claim(http_client: T) -> T:
     """Reserves an HTTP client for this process, or fails if it may have another process's connections."""
     process = _current_process()
-    if _owners.setdefault(http_client, process) != process:
+    # Several clients can share a transport, which holds the connections. httpx has no public accessor for it.
+    attributes = getattr(http_client, "__dict__", {})
+    transports = [attributes.get("_transport"), *attributes.get("_mounts", {}).values()]
+    pools = [pool for pool in transports if isinstance(pool, _POOL_TYPES)]
+    if any(_owners.setdefault(holder, process) != process for holder in (http_client, *pools)):
         raise RuntimeError(
             "http_client was used before a fork, so its connections belong to the parent process; "
-            "pass a function that creates a new client, such as http_client=lambda: httpx.Client(...)"
+            "pass a function that creates a new client and transport, such as http_client=lambda: httpx.Client(...)"
         )
     return http_client
 

@@ -20,7 +20,7 @@ class Transport:
     def __init__(self, session: Session, http: httpx.Client | Callable[[], httpx.Client] | None) -> None:
         self.session = session
         self._clients: PerProcess[httpx.Client]
-        self._clients, self._owns_http = _clients(http or httpx.Client)
+        self._clients, self._owns_http = _clients(http, httpx.Client)
 
     @property
     def _http(self) -> httpx.Client:
@@ -70,7 +70,7 @@ class AsyncTransport:
     def __init__(self, session: Session, http: httpx.AsyncClient | Callable[[], httpx.AsyncClient] | None) -> None:
         self.session = session
         self._clients: PerProcess[httpx.AsyncClient]
-        self._clients, self._owns_http = _clients(http or httpx.AsyncClient)
+        self._clients, self._owns_http = _clients(http, httpx.AsyncClient)
 
     @property
     def _http(self) -> httpx.AsyncClient:
@@ -105,8 +105,10 @@ class AsyncTransport:
             return error
 
 
-def _clients(source: T | Callable[[], T]) -> tuple[PerProcess[T], bool]:
+def _clients(source: T | Callable[[], T] | None, default: Callable[[], T]) -> tuple[PerProcess[T], bool]:
     """Returns each process's HTTP client, and whether the transport creates it and must therefore close it."""
+    if source is None:
+        return PerProcess(default), True
     # A mock of a client is callable too.
     if callable(source) and (isinstance(source, type) or not hasattr(source, "send")):
         return PerProcess(source), True
