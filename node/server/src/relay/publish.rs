@@ -130,7 +130,11 @@ fn classify_transient_error(row: &OutboxRow, status: &Status) -> RowOutcome {
     let tenant = row.event.tenant.clone();
     let key = &row.event.ordering_key;
     let error = describe_status(status);
-    match failure::reason(status).as_deref().and_then(Reason::named) {
+    match failure::reason(status)
+        .as_deref()
+        .and_then(Reason::named)
+        .copied()
+    {
         Some(reasons::QUOTA_EXCEEDED) => {
             RowOutcome::Held(HoldScope::Tenant(tenant), failure::retry_after(status), error)
         }
@@ -164,7 +168,6 @@ fn describe_status(status: &Status) -> String {
 mod tests {
     use std::collections::HashMap;
 
-    use pushrail_api::reasons::{self, Reason};
     use pushrail_api::v1::NewEvent;
     use tonic_types::{ErrorDetails, StatusExt as _};
 
