@@ -19,7 +19,7 @@ impl Default for PollBackoff {
 
 impl PollBackoff {
     /// Sleeps for the current delay and increases the next one.
-    pub async fn sleep(&mut self) {
+    pub async fn wait(&mut self) {
         tokio::time::sleep(self.0).await;
         self.0 = (self.0 * 2).min(LONGEST_PAUSE);
     }
@@ -57,7 +57,7 @@ where
         if Instant::now() >= deadline {
             return Err(last_error);
         }
-        backoff.sleep().await;
+        backoff.wait().await;
     }
 }
 
@@ -73,6 +73,6 @@ where
         if let Err(last_error) = probe().await {
             panic!("{description}: {last_error}");
         }
-        PollBackoff::default().sleep().await;
+        PollBackoff::default().wait().await;
     }
 }

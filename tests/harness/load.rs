@@ -209,7 +209,7 @@ async fn publish_all(shared: Arc<SharedLoadState>, caller: usize) {
             turn += 1;
             if !publish_once(&shared, api, &mut open).await {
                 // Pause before trying the next node, so that a cluster without a leader is not flooded.
-                backoff.sleep().await;
+                backoff.wait().await;
             }
         }
     }

@@ -3,8 +3,7 @@
 //! Invariant: at most one flush is in progress. Writes that arrive during it share the next flush, in order. A single
 //! entry is flushed without delay.
 //! Order: lock the log before the `GroupCommit`. Flushes complete on the log's own thread, which locks the
-//! `LogChecksummer` and then the `GroupCommit`, but never the log. No other thread needs the `LogChecksummer` during
-//! that time.
+//! `LogChecksummer` and then the `GroupCommit`, but never the log. No other thread needs the `LogChecksummer` meanwhile.
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
