@@ -1,14 +1,23 @@
-// A library that is preloaded into a node to inject disk and wall clock faults without root privileges. It also records
-// each file's length at its last sync, so that a simulated power failure can discard later writes. `src/shim.rs` turns
-// the faults on and off through a control file, and reads the recorded lengths.
+// A library that is preloaded into a node to inject disk, outbound network and wall clock faults without root
+// privileges. It also records each file's length at its last sync, so that a simulated power failure can discard later
+// writes. `src/shim.rs` turns the faults on and off through a control file, and reads the recorded lengths.
 #define _GNU_SOURCE
+// Fortified headers define some of the functions that this library overrides.
+#undef _FORTIFY_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <linux/filter.h>
+#include <netdb.h>
+#include <netinet/in.h>
 #include <stdarg.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/time.h>
 #include <sys/uio.h>
@@ -19,11 +28,20 @@ struct controls {
   int64_t clock_ahead_ns;
   uint32_t syncs_fail;
   uint32_t disk_is_full;
+  uint32_t sync_delay_ms;
+  uint32_t disk_delay_ms;
+  uint32_t state_read_delay_ms;
+  uint32_t outbound;
+  uint32_t connection_generation;
 };
+
+// The values of `outbound`. They must match `OutboundFault` in `src/shim.rs`.
+enum { LOOKUPS_FAIL = 1, LOOKUPS_TIME_OUT, CONNECTIONS_FAIL, CONNECTIONS_TIME_OUT };
 
 static struct controls none;
 static volatile struct controls *controls = &none;
 static int records = -1;
+static const char *data_directory;
 
 // Resolves the original function that this library overrides.
 #define REAL(name)                                             \
@@ -43,6 +61,7 @@ __attribute__((constructor)) static void begin(void) {
       controls = page;
     close(file);
   }
+  data_directory = getenv("JEPSEN_DATA");
   path = getenv("JEPSEN_SYNCED");
   if (path)
     records = REAL(open)(path, O_WRONLY | O_APPEND | O_CLOEXEC);
@@ -59,6 +78,31 @@ static int is_file(int fd, struct stat *file) {
   return fstat(fd, file) == 0 && S_ISREG(file->st_mode);
 }
 
+static int64_t monotonic_ms(void) {
+  struct timespec now;
+  REAL(clock_gettime)(CLOCK_MONOTONIC, &now);
+  return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+// Returns whether `fd` is the data directory followed by `part`, or is under that path.
+static int is_data(int fd, const char *part) {
+  char link[32], path[PATH_MAX] = {0}, root[PATH_MAX];
+  snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+  if (readlink(link, path, sizeof path - 1) < 0 || path[0] != '/' || !realpath(data_directory, root))
+    return 0;
+  size_t start = strlen(root), end = start + strlen(part);
+  return !strncmp(path, root, start) && !strncmp(path + start, part, end - start) && (!path[end] || path[end] == '/');
+}
+
+// Delays a call on a file of the data directory. The delay is read again and again, so that lowering it releases the
+// calls that are already waiting.
+static void delay(int fd, const char *part, volatile uint32_t *delay_ms) {
+  if (!*delay_ms || !is_data(fd, part))
+    return;
+  for (int64_t began = monotonic_ms(); monotonic_ms() - began < *delay_ms;)
+    usleep(5000);
+}
+
 static int synced(int fd, int (*real)(int)) {
   struct stat before;
   int file = is_file(fd, &before);
@@ -66,6 +110,8 @@ static int synced(int fd, int (*real)(int)) {
     errno = EIO;
     return -1;
   }
+  delay(fd, "", &controls->sync_delay_ms);
+  delay(fd, "", &controls->disk_delay_ms);
   int result = real(fd);
   // Record the length from before the sync, because data that was written during the sync may not be on disk.
   if (file && result == 0)
@@ -107,10 +153,102 @@ OPEN(open64)
 OPENAT(openat)
 OPENAT(openat64)
 
-// Returns whether a write to `fd` should fail because a full disk is simulated, and sets `errno` if so. Writes to
-// stdout and stderr never fail.
+static void delay_read(int fd) {
+  delay(fd, "", &controls->disk_delay_ms);
+  delay(fd, "/state", &controls->state_read_delay_ms);
+}
+
+ssize_t read(int fd, void *into, size_t bytes) {
+  delay_read(fd);
+  return REAL(read)(fd, into, bytes);
+}
+ssize_t pread(int fd, void *into, size_t bytes, off_t at) {
+  delay_read(fd);
+  return REAL(pread)(fd, into, bytes, at);
+}
+ssize_t pread64(int fd, void *into, size_t bytes, off64_t at) {
+  delay_read(fd);
+  return REAL(pread64)(fd, into, bytes, at);
+}
+
+// Resolves each name that ends in `.test` to an address in 127.1.0.0/16. That network stands for the hosts outside the
+// cluster, so outbound faults do not affect the links between nodes.
+int getaddrinfo(const char *name, const char *service, const struct addrinfo *hints, struct addrinfo **found) {
+  const char *suffix = name ? strrchr(name, '.') : NULL;
+  if (!suffix || strcmp(suffix, ".test"))
+    return REAL(getaddrinfo)(name, service, hints, found);
+  // By default, the resolver makes two attempts of five seconds each.
+  for (int64_t began = monotonic_ms(); controls->outbound == LOOKUPS_TIME_OUT && monotonic_ms() - began < 10000;)
+    usleep(20000);
+  if (controls->outbound == LOOKUPS_FAIL || controls->outbound == LOOKUPS_TIME_OUT)
+    return EAI_AGAIN;
+  uint16_t hash = 0;
+  for (; name < suffix; name++)
+    hash = hash * 31 + *name;
+  char address[INET_ADDRSTRLEN];
+  snprintf(address, sizeof address, "127.1.%d.%d", hash >> 8, hash & 0xff);
+  return REAL(getaddrinfo)(address, service, hints, found);
+}
+
+// The connections to outside hosts, by descriptor. The inode number shows whether a descriptor has been reused.
+#define DESCRIPTORS_MAX 65536
+static struct {
+  ino_t inode;
+  uint32_t generation;
+} connections[DESCRIPTORS_MAX];
+
+// Redirects a connection to an outside host to 127.0.0.1, where the receivers listen.
+int connect(int fd, __CONST_SOCKADDR_ARG to, socklen_t bytes) {
+  const struct sockaddr_in *host = to.__sockaddr_in__;
+  if (bytes < sizeof *host || host->sin_family != AF_INET || ntohl(host->sin_addr.s_addr) >> 16 != 0x7f01)
+    return REAL(connect)(fd, to, bytes);
+  if (controls->outbound == CONNECTIONS_FAIL) {
+    errno = ENETUNREACH;
+    return -1;
+  }
+  if (controls->outbound == CONNECTIONS_TIME_OUT) {
+    // The handshake never completes on a socket that drops all incoming packets.
+    struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
+    struct sock_fprog filter = {1, &drop};
+    if (setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) != 0)
+      return -1;
+  }
+  struct stat file;
+  if (fd < DESCRIPTORS_MAX && fstat(fd, &file) == 0) {
+    connections[fd].inode = file.st_ino;
+    connections[fd].generation = controls->connection_generation;
+  }
+  struct sockaddr_in local = *host;
+  local.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  return REAL(connect)(fd, &local, sizeof local);
+}
+
+// Returns whether `fd` is a connection to an outside host that has been broken, and sets `errno` if so.
+static int is_broken(int fd) {
+  struct stat file;
+  if (fd < 0 || fd >= DESCRIPTORS_MAX || !connections[fd].inode ||
+      connections[fd].generation == controls->connection_generation)
+    return 0;
+  if (fstat(fd, &file) != 0 || !S_ISSOCK(file.st_mode) || file.st_ino != connections[fd].inode)
+    return 0;
+  errno = ECONNRESET;
+  return 1;
+}
+
+ssize_t send(int fd, const void *from, size_t bytes, int flags) {
+  return is_broken(fd) ? -1 : REAL(send)(fd, from, bytes, flags);
+}
+ssize_t sendmsg(int fd, const struct msghdr *message, int flags) {
+  return is_broken(fd) ? -1 : REAL(sendmsg)(fd, message, flags);
+}
+
+// Applies the disk's delay to a write. Then returns whether the write should fail because of a broken connection or a
+// full disk, and sets `errno` if so. Writes to stdout and stderr never fail.
 static int is_refused(int fd) {
   struct stat file;
+  delay(fd, "", &controls->disk_delay_ms);
+  if (is_broken(fd))
+    return 1;
   if (!controls->disk_is_full || fd <= STDERR_FILENO || fd == records || !is_file(fd, &file))
     return 0;
   errno = ENOSPC;

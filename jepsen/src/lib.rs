@@ -2,8 +2,8 @@
 //! only the public API and the requests that the receivers got. [`run`] records a history, [`checker`] checks it, and
 //! [`report`] renders it.
 //!
-//! The cluster tests reuse some modules: [`process`], [`ports`], [`proxy`], [`sockets`], [`callers`], [`hostile`] and
-//! [`eventually`].
+//! The cluster tests reuse some modules: [`process`], [`ports`], [`proxy`], [`sockets`], [`callers`], [`hostile`],
+//! [`shim`] and [`eventually`].
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 

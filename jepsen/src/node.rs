@@ -59,7 +59,7 @@ impl Node {
             client: ReservedPort::reserve(),
             peer,
             http: ReservedPort::reserve(),
-            shim: FaultShim::new(&directory)?,
+            shim: FaultShim::new(&directory, &directory.join("data"))?,
             directory,
             program: program.to_owned(),
             env: env.clone(),
@@ -88,7 +88,7 @@ impl Node {
         self.directory.join("data")
     }
 
-    /// Returns the controls for the node's clock and disk.
+    /// Returns the controls for the node's clock, disk and outbound connections.
     pub fn shim(&self) -> &FaultShim {
         &self.shim
     }

@@ -11,11 +11,15 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::ports::ReservedPort;
 use crate::sockets::find_connection_owner;
+
+/// The most data in transit in one direction of a delayed connection. It allows 100 MiB/s at round trips of 300 ms.
+const WINDOW_BYTES: u32 = 16 << 20;
 
 /// A node ID.
 type NodeId = u64;
@@ -126,7 +130,23 @@ impl SimulatedNetwork {
         });
     }
 
-    /// Delays each chunk of data by `delay`, in both directions, on connections that `from` opens to `to`.
+    /// Cuts the link between two nodes in both directions.
+    pub fn cut_between(&self, one: NodeId, other: NodeId) {
+        self.cut_link(one, other);
+        self.cut_link(other, one);
+    }
+
+    /// Gives every link this round-trip time.
+    pub fn set_round_trip(&self, round_trip: Duration) {
+        let nodes: Vec<NodeId> = self.proxies().iter().map(|proxy| proxy.node).collect();
+        for from in &nodes {
+            for to in nodes.iter().filter(|to| *to != from) {
+                self.delay_link(*from, *to, round_trip / 2);
+            }
+        }
+    }
+
+    /// Delays all data by `delay`, in both directions, on connections that `from` opens to `to`.
     pub fn delay_link(&self, from: NodeId, to: NodeId, delay: Duration) {
         self.update_rules(|plan| {
             plan.slow.insert((from, to), delay);
@@ -201,20 +221,35 @@ impl InboundLinks {
         }
     }
 
+    /// Copies one direction of a connection. Reading continues while earlier chunks wait, so delays do not add up.
     async fn forward_bytes(&mut self, from: Option<u32>, mut read: OwnedReadHalf, mut write: OwnedWriteHalf) {
-        let mut buffer = vec![0; 64 * 1024];
-        loop {
-            let Ok(count @ 1..) = read.read(&mut buffer).await else {
-                return;
-            };
-            self.wait_until_open(from).await;
-            if let Some(delay) = self.link_delay(from) {
-                tokio::time::sleep(delay).await;
+        let window = &Semaphore::new(WINDOW_BYTES as usize);
+        let (sender, mut in_transit) = mpsc::unbounded_channel();
+        let reading = async move {
+            let mut buffer = vec![0; 64 * 1024];
+            while let Ok(count @ 1..) = read.read(&mut buffer).await {
+                self.wait_until_open(from).await;
+                let arrival = self.link_delay(from).map(|delay| Instant::now() + delay);
+                // Without a delay, a chunk takes the whole window, so that a node that stops reading blocks its peer.
+                let bytes = arrival.and(u32::try_from(count).ok()).unwrap_or(WINDOW_BYTES);
+                let space = window.acquire_many(bytes).await;
+                if sender.send((arrival, buffer[..count].to_vec(), space)).is_err() {
+                    break;
+                }
             }
-            if write.write_all(&buffer[..count]).await.is_err() {
-                return;
+            Ok(())
+        };
+        let writing = async {
+            while let Some((arrival, chunk, _space)) = in_transit.recv().await {
+                if let Some(arrival) = arrival {
+                    tokio::time::sleep_until(arrival).await;
+                }
+                write.write_all(&chunk).await?;
             }
-        }
+            std::io::Result::Ok(())
+        };
+        // A failed write ends the connection, as the end of the input does.
+        drop(tokio::try_join!(reading, writing));
     }
 
     fn link_delay(&self, from: Option<u32>) -> Option<Duration> {
@@ -288,6 +323,25 @@ mod tests {
         assert_eq!(&response, b"b");
         second.read_exact(&mut response).await.unwrap();
         assert_eq!(&response, b"c");
+    }
+
+    #[tokio::test]
+    async fn delays_do_not_add_up() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let network = SimulatedNetwork::with_proxies(&[(1, listener.local_addr().unwrap())]).await;
+        tokio::spawn(echo(listener));
+        network.register_process(2, std::process::id());
+        let delay = Duration::from_millis(250);
+        network.delay_link(2, 1, delay);
+        let mut stream = TcpStream::connect(network.address(1)).await.unwrap();
+        let mut chunks = vec![0; 128 * 64 * 1024];
+
+        let began = Instant::now();
+        stream.write_all(&chunks).await.unwrap();
+        stream.read_exact(&mut chunks).await.unwrap();
+
+        let elapsed = began.elapsed();
+        assert!((2 * delay..128 * delay).contains(&elapsed), "{elapsed:?}");
     }
 
     #[tokio::test]

@@ -1,14 +1,20 @@
 //! Controls the library that is preloaded into a node (`shim/shim.c`). It can skew the wall clock, make disk operations
-//! fail, and discard unsynced data to simulate a power failure.
+//! fail or wait, cut the node off from outside hosts, and discard unsynced data to simulate a power failure.
+//!
+//! The outside hosts are the names that end in `.test` and the addresses in 127.1.0.0/16. All lead to 127.0.0.1.
 
 use std::collections::HashMap;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use crate::rng::SeededRng;
+
+/// A delay that lasts until another delay is set.
+pub const HANG: Duration = Duration::MAX;
 
 const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/shim.so"));
 
@@ -16,7 +22,12 @@ const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/shim.so"));
 const CLOCK: u64 = 0;
 const SYNCS_FAIL: u64 = 8;
 const DISK_IS_FULL: u64 = 12;
-const CONTROLS_BYTES: u64 = 16;
+const SYNC_DELAY: u64 = 16;
+const DISK_DELAY: u64 = 20;
+const STATE_READ_DELAY: u64 = 24;
+const OUTBOUND: u64 = 28;
+const CONNECTION_GENERATION: u64 = 32;
+const CONTROLS_BYTES: u64 = 40;
 /// The size of one row in the `synced` file, which holds a file's inode number and its length at a sync.
 const ROW_BYTES: usize = 16;
 
@@ -26,7 +37,22 @@ pub struct FaultShim {
     library: PathBuf,
     controls: PathBuf,
     synced: PathBuf,
+    data: PathBuf,
     open: File,
+    connection_generation: AtomicU32,
+}
+
+/// A way in which a node fails to open connections to outside hosts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OutboundFault {
+    /// Name lookups fail at once, as if the name server responded with SERVFAIL.
+    LookupsFail = 1,
+    /// Name lookups fail after ten seconds.
+    LookupsTimeOut,
+    /// Connections fail at once, because the network is unreachable.
+    ConnectionsFail,
+    /// Connections get no response.
+    ConnectionsTimeOut,
 }
 
 /// The data lost in a simulated power failure.
@@ -39,8 +65,8 @@ pub struct PowerCutLoss {
 }
 
 impl FaultShim {
-    /// Writes the library and its control files to this directory.
-    pub fn new(directory: &Path) -> io::Result<Self> {
+    /// Writes the library and its control files to `directory`. `data` is the node's data directory.
+    pub fn new(directory: &Path, data: &Path) -> io::Result<Self> {
         let library = directory.join("shim.so");
         let controls = directory.join("controls");
         let synced = directory.join("synced");
@@ -56,7 +82,9 @@ impl FaultShim {
             library,
             controls,
             synced,
+            data: data.to_owned(),
             open,
+            connection_generation: AtomicU32::new(0),
         })
     }
 
@@ -66,6 +94,7 @@ impl FaultShim {
             ("LD_PRELOAD", &self.library),
             ("JEPSEN_CONTROLS", &self.controls),
             ("JEPSEN_SYNCED", &self.synced),
+            ("JEPSEN_DATA", &self.data),
         ]
         .map(|(name, path)| (name.to_owned(), path.display().to_string()))
         .into()
@@ -89,9 +118,42 @@ impl FaultShim {
             .write_all_at(&u32::from(full).to_le_bytes(), DISK_IS_FULL)
     }
 
+    /// Delays every sync in the data directory. Zero ends the fault, and releases the calls that are waiting.
+    pub fn delay_syncs(&self, delay: Duration) -> io::Result<()> {
+        self.set_delay(SYNC_DELAY, delay)
+    }
+
+    /// Like [`Self::delay_syncs`], but for every read, write and sync.
+    pub fn delay_disk(&self, delay: Duration) -> io::Result<()> {
+        self.set_delay(DISK_DELAY, delay)
+    }
+
+    /// Like [`Self::delay_syncs`], but for reads of the state's files.
+    pub fn delay_state_reads(&self, delay: Duration) -> io::Result<()> {
+        self.set_delay(STATE_READ_DELAY, delay)
+    }
+
+    fn set_delay(&self, offset: u64, delay: Duration) -> io::Result<()> {
+        let millis = u32::try_from(delay.as_millis()).unwrap_or(u32::MAX);
+        self.open.write_all_at(&millis.to_le_bytes(), offset)
+    }
+
+    /// Sets how new connections to outside hosts fail. Open connections keep working.
+    pub fn set_outbound_fault(&self, fault: Option<OutboundFault>) -> io::Result<()> {
+        let code = fault.map_or(0, |fault| fault as u32);
+        self.open.write_all_at(&code.to_le_bytes(), OUTBOUND)
+    }
+
+    /// Makes the next write fail on each connection to an outside host that is open now.
+    pub fn break_outbound_connections(&self) -> io::Result<()> {
+        let generation = self.connection_generation.fetch_add(1, Ordering::Relaxed) + 1;
+        self.open
+            .write_all_at(&generation.to_le_bytes(), CONNECTION_GENERATION)
+    }
+
     /// Discards the unsynced data from a killed node's files. To simulate a torn write, a random amount at the start of
     /// each file's unsynced data may be kept.
-    pub fn cut_power(&self, data: &Path, rng: &mut SeededRng) -> io::Result<PowerCutLoss> {
+    pub fn cut_power(&self, rng: &mut SeededRng) -> io::Result<PowerCutLoss> {
         let rows = fs::read(&self.synced)?;
         let number = |bytes: &[u8]| {
             bytes
@@ -104,7 +166,7 @@ impl FaultShim {
             .map(|row| (number(row), number(row.get(8..).unwrap_or_default())))
             .collect();
         let mut cut = PowerCutLoss::default();
-        for path in list_files(data)? {
+        for path in list_files(&self.data)? {
             let file = fs::metadata(&path)?;
             // Skip a file that has no unsynced data. Also skip a file whose length the preloaded library never
             // recorded, because the node did not write that file.
@@ -154,8 +216,8 @@ mod tests {
     #[test]
     fn power_cut_discards_unsynced_data() {
         let directory = tempfile::tempdir().unwrap();
-        let shim = FaultShim::new(directory.path()).unwrap();
         let data = directory.path().join("data");
+        let shim = FaultShim::new(directory.path(), &data).unwrap();
         fs::create_dir(&data).unwrap();
         let script = "printf synced >a; sync -d a; printf ,lost >>a; printf lost >b";
         let mut shell = Command::new("sh");
@@ -165,7 +227,7 @@ mod tests {
             .envs(shim.environment());
         assert!(shell.status().unwrap().success());
 
-        shim.cut_power(&data, &mut SeededRng::new(1, "")).unwrap();
+        shim.cut_power(&mut SeededRng::new(1, "")).unwrap();
 
         let a = fs::read(data.join("a")).unwrap();
         let b = fs::read(data.join("b")).unwrap();
@@ -176,7 +238,7 @@ mod tests {
     #[test]
     fn shim_applies_clock_and_disk_faults() {
         let directory = tempfile::tempdir().unwrap();
-        let shim = FaultShim::new(directory.path()).unwrap();
+        let shim = FaultShim::new(directory.path(), directory.path()).unwrap();
         let run = |script: &str| {
             let mut shell = Command::new("sh");
             shell.args(["-c", script]).current_dir(directory.path());

@@ -16,6 +16,7 @@ use crate::http;
 use crate::node::Node;
 use crate::process::Signal;
 use crate::proxy::SimulatedNetwork;
+use crate::shim::FaultShim;
 use crate::tls::TlsPorts;
 
 mod options;
@@ -73,6 +74,9 @@ impl Cluster {
                     node.trust_authority(&certificates.authority_path());
                 }
             }
+            if options.node_faults {
+                node.enable_faults();
+            }
             if options.fake_clocks {
                 node.enable_fake_wall_clock();
             }
@@ -122,7 +126,13 @@ impl Cluster {
     /// Starts an additional node with an empty data directory, without adding it to the cluster. Returns once the node
     /// serves requests, because the cluster rejects a new member that does not respond.
     pub async fn start_spare(&mut self, id: u64) {
-        let node = Node::new(id, self.directory.path(), &self.settings);
+        let mut node = Node::new(id, self.directory.path(), &self.settings);
+        if self.nodes.iter().any(|other| other.faults().is_some()) {
+            node.enable_faults();
+        }
+        if let Some(network) = &self.network {
+            network.add_proxy(id, node.peer_address()).await;
+        }
         let address = node.http_address();
         self.nodes.push(node);
         self.restart(id);
@@ -277,6 +287,12 @@ impl Cluster {
         self.network
             .as_ref()
             .expect("a cluster with links that can be cut")
+    }
+
+    /// The fault controls of a node. The cluster must have been created with `ClusterOptions::with_node_faults`.
+    pub fn faults(&self, id: u64) -> &FaultShim {
+        let node = self.nodes.iter().find(|node| node.id() == id);
+        node.and_then(Node::faults).expect("a node with fault controls")
     }
 
     /// The temporary directory that holds the files of all nodes.

@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 
-pub use pushrail_jepsen::{eventually, hostile, ports, process, proxy, sockets};
+pub use pushrail_jepsen::{eventually, hostile, ports, process, proxy, shim, sockets};
 
 pub mod api_client;
 pub mod audit;

@@ -11,6 +11,7 @@ use crate::api_client::ApiClient;
 use crate::fake_clock::FakeWallClock;
 use crate::ports::ReservedPort;
 use crate::process::{OnHarnessExit, Process, Signal, log_tail, pushrail_binary};
+use crate::shim::FaultShim;
 
 /// A node, which does not run until it is started.
 #[derive(Debug)]
@@ -22,6 +23,7 @@ pub struct Node {
     directory: PathBuf,
     settings: Vec<String>,
     wall_clock: Option<FakeWallClock>,
+    faults: Option<FaultShim>,
     stderr: Option<PathBuf>,
     lifetime: OnHarnessExit,
     program: PathBuf,
@@ -56,6 +58,7 @@ impl Node {
             directory: directory.to_owned(),
             settings: settings.to_vec(),
             wall_clock: None,
+            faults: None,
             stderr: None,
             lifetime: OnHarnessExit::Kill,
             program: pushrail_binary(),
@@ -85,6 +88,18 @@ impl Node {
     pub fn enable_fake_suspend(&mut self) {
         let file = self.directory.join(format!("node-{}.wall", self.id));
         self.wall_clock = Some(FakeWallClock::with_monotonic(file));
+    }
+
+    /// Preloads the fault injection library from the next start on, unless the node has a fake clock.
+    pub fn enable_faults(&mut self) {
+        let directory = self.directory.join(format!("node-{}.faults", self.id));
+        fs::create_dir_all(&directory).expect("create a directory for the fault controls");
+        self.faults = Some(FaultShim::new(&directory, &self.data_dir()).expect("write the fault controls"));
+    }
+
+    /// The node's fault controls, if they are enabled.
+    pub fn faults(&self) -> Option<&FaultShim> {
+        self.faults.as_ref()
     }
 
     /// Redirects the node's stderr to this file, device or pipe from the next start on.
@@ -204,6 +219,7 @@ impl Node {
             .wall_clock
             .as_ref()
             .map(FakeWallClock::environment)
+            .or_else(|| self.faults().map(FaultShim::environment))
             .unwrap_or_default();
         let (program, args) = match &self.stderr {
             None => (self.program.clone(), self.args()),

@@ -126,6 +126,11 @@ impl WebhookReceiver {
         format!("http://{}{path}", self.address())
     }
 
+    /// The URL of a path on an outside host such as `acme.test`. Only nodes with fault controls can reach it.
+    pub fn url_on_host(&self, host: &str, path: &str) -> String {
+        format!("http://{host}:{}{path}", self.address().port())
+    }
+
     /// Sets the script of a path.
     pub fn set_script(&self, path: &str, script: ResponseScript) {
         lock(&self.shared.paths)

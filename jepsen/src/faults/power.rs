@@ -40,10 +40,7 @@ impl Fault for PowerFault {
         let mut files = 0;
         let mut bytes = 0;
         for node in &targeted.nodes {
-            let cut = node
-                .shim()
-                .cut_power(&node.data_dir(), rng)
-                .map_err(machine_error)?;
+            let cut = node.shim().cut_power(rng).map_err(machine_error)?;
             files += cut.files;
             bytes += cut.bytes;
         }

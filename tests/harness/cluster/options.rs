@@ -11,6 +11,7 @@ pub struct ClusterOptions {
     pub(super) nodes: u64,
     pub(super) partitionable: bool,
     pub(super) fake_clocks: bool,
+    pub(super) node_faults: bool,
     pub(super) stderr: Option<PathBuf>,
     pub(super) settings: Vec<String>,
     pub(super) lifetime: OnHarnessExit,
@@ -25,6 +26,7 @@ impl ClusterOptions {
             nodes: 3,
             partitionable: false,
             fake_clocks: false,
+            node_faults: false,
             stderr: None,
             settings: vec![String::from("delivery.allowed_networks=127.0.0.0/8")],
             lifetime: OnHarnessExit::Kill,
@@ -39,9 +41,15 @@ impl ClusterOptions {
         self
     }
 
-    /// Lets the test cut the network connections between nodes.
+    /// Lets the test cut or delay the network connections between nodes.
     pub fn with_network_faults(mut self) -> Self {
         self.partitionable = true;
+        self
+    }
+
+    /// Lets the test inject faults into each node's disk and outbound connections. This excludes fake clocks.
+    pub fn with_node_faults(mut self) -> Self {
+        self.node_faults = true;
         self
     }
 
