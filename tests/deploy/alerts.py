@@ -5,6 +5,7 @@ from typing import Any
 
 import yaml
 
+import incidents
 from commands import CACHE, DEPLOY, SCRATCH, Page, run, step
 
 FILE = DEPLOY / "monitoring/alerts.yml"
@@ -34,7 +35,8 @@ SOUND = {
     "pushrail_awaits_resume": ZERO,
     "pushrail_certificate_end_timestamp_seconds": "9000000x2880",
 }
-# For each alert, the series that differ from a healthy node's and must make it fire.
+# For each alert, the series that differ from a healthy node's and must make it fire. `incidents` covers the alerts
+# that need several nodes.
 TROUBLE = {
     "NotScraped": {"up": "1x2000"},
     "NodeDown": {"up": ZERO},
@@ -68,13 +70,19 @@ def test() -> None:
         cases = [_case(SOUND, "ALERTS", [])]
         for rule in rules():
             assert rule["annotations"]["runbook"] in sections, rule
+            name = rule["alert"].removeprefix("Pushrail")
+            if name not in TROUBLE:
+                assert any(name in incident.alerts for incident in incidents.INCIDENTS), f"{name} has no test"
+                continue
             firing = f'count(ALERTS{{alertname="{rule["alert"]}", alertstate="firing"}})'
-            used = {name: values for name, values in SOUND.items() if name.partition("{")[0] in rule["expr"]}
-            cases.append(_case(used | TROUBLE[rule["alert"].removeprefix("Pushrail")], firing, [{"value": 1}]))
+            used = {series: values for series, values in SOUND.items() if series.partition("{")[0] in rule["expr"]}
+            cases.append(_case(used | TROUBLE[name], firing, [{"value": 1}]))
         tests = SCRATCH / "alerts.json"
         tests.write_text(json.dumps({"rule_files": [str(FILE)], "evaluation_interval": "1h", "tests": cases}))
         run(CACHE / "prometheus/promtool", "check", "rules", "--lint-fatal", FILE)
         run("env", f"TMPDIR={SCRATCH}", CACHE / "prometheus/promtool", "test", "rules", tests)
+    with step("alerts: each incident raises only its own alerts, which name the node and the cause"):
+        incidents.check(FILE)
 
 
 def _case(series: dict[str, str], query: str, expected: list[Any]) -> Any:
