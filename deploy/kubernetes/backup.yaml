@@ -26,17 +26,19 @@ spec:
       backoffLimit: 2
       template:
         metadata:
-          labels: {app.kubernetes.io/name: pushrail-backup}
+          labels:
+            app.kubernetes.io/name: pushrail-backup
         spec:
           # Keeps Kubernetes from setting variables such as PUSHRAIL_PORT, which look like configuration.
           enableServiceLinks: false
           securityContext:
-            runAsNonRoot: true
-            runAsUser: 7400
-            runAsGroup: 7400
             fsGroup: 7400
             fsGroupChangePolicy: OnRootMismatch
-            seccompProfile: {type: RuntimeDefault}
+            runAsGroup: 7400
+            runAsNonRoot: true
+            runAsUser: 7400
+            seccompProfile:
+              type: RuntimeDefault
           automountServiceAccountToken: false
           restartPolicy: Never
           containers:
@@ -44,8 +46,10 @@ spec:
               image: registry.example.com/pushrail:0.3.0
               securityContext:
                 allowPrivilegeEscalation: false
+                capabilities:
+                  drop:
+                  - ALL
                 readOnlyRootFilesystem: true
-                capabilities: {drop: [ALL]}
               command:
                 - bash
                 - -euc

@@ -10,12 +10,13 @@ spec:
   # Keeps Kubernetes from setting variables such as PUSHRAIL_PORT, which look like configuration.
   enableServiceLinks: false
   securityContext:
-    runAsNonRoot: true
-    runAsUser: 7400
-    runAsGroup: 7400
     fsGroup: 7400
     fsGroupChangePolicy: OnRootMismatch
-    seccompProfile: {type: RuntimeDefault}
+    runAsGroup: 7400
+    runAsNonRoot: true
+    runAsUser: 7400
+    seccompProfile:
+      type: RuntimeDefault
   automountServiceAccountToken: false
   terminationGracePeriodSeconds: 1
   containers:
@@ -23,8 +24,10 @@ spec:
       image: registry.example.com/pushrail:0.3.0
       securityContext:
         allowPrivilegeEscalation: false
+        capabilities:
+          drop:
+          - ALL
         readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
       command: [sleep, infinity]
       envFrom:
         - secretRef: {name: pushrail-s3, optional: true}

@@ -20,26 +20,29 @@ spec:
     matchLabels: {app.kubernetes.io/name: pushrail}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: pushrail}
+      labels:
+        app.kubernetes.io/name: pushrail
     spec:
       # Keeps Kubernetes from setting variables such as PUSHRAIL_PORT, which look like configuration.
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 7400
-        runAsGroup: 7400
         fsGroup: 7400
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 7400
+        runAsNonRoot: true
+        runAsUser: 7400
+        seccompProfile:
+          type: RuntimeDefault
       automountServiceAccountToken: false
       # The grace period must be longer than the preStop sleep and the node's `shutdown.limit` together.
       terminationGracePeriodSeconds: 45
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {app.kubernetes.io/name: pushrail}
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/name: pushrail
+            topologyKey: kubernetes.io/hostname
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -51,8 +54,10 @@ spec:
           image: registry.example.com/pushrail:0.3.0
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           command:
             - bash
             - -euc
@@ -143,7 +148,7 @@ metadata:
   labels: {app.kubernetes.io/name: pushrail, app.kubernetes.io/component: nodes}
 spec:
   clusterIP: None
-  # Publish pods that are not ready yet, because nodes must find each other before they can become ready.
+  # Publish pods that are not ready, because nodes must find each other to become ready, and a withdrawn node votes.
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: pushrail}
   ports:

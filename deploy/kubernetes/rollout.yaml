@@ -15,17 +15,19 @@ spec:
   activeDeadlineSeconds: 1800
   template:
     metadata:
-      labels: {app.kubernetes.io/name: pushrail-rollout}
+      labels:
+        app.kubernetes.io/name: pushrail-rollout
     spec:
       # Keeps Kubernetes from setting variables such as PUSHRAIL_PORT, which look like configuration.
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 7400
-        runAsGroup: 7400
         fsGroup: 7400
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 7400
+        runAsNonRoot: true
+        runAsUser: 7400
+        seccompProfile:
+          type: RuntimeDefault
       serviceAccountName: pushrail-rollout
       restartPolicy: Never
       terminationGracePeriodSeconds: 1
@@ -34,8 +36,10 @@ spec:
           image: registry.example.com/pushrail:0.3.0
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           command:
             - bash
             - -euc

@@ -18,6 +18,9 @@ def test() -> None:
         files = sorted((file for file in CHART.rglob("*") if file.is_file()), key=str) + manifests
         checksum = hashlib.sha256(b"".join(file.read_bytes() for file in files)).hexdigest()
         assert checksum == (FOLDER / "generated.sha256").read_text().strip(), "run deploy/kubernetes/generate"
+    with step("kubernetes: the chart has the current alerts"):
+        _, _, copy = (CHART / "alerts.yml").read_text().partition("\n")
+        assert copy == (DEPLOY / "monitoring/alerts.yml").read_text(), "run deploy/kubernetes/generate"
     with step("kubernetes: the chart has Pushrail's version"):
         version = tomllib.loads((DEPLOY.parent / "Cargo.toml").read_text())["workspace"]["package"]["version"]
         chart = yaml.safe_load((CHART / "Chart.yaml").read_text())

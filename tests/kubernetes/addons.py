@@ -22,6 +22,7 @@ def register() -> None:
     for kind, group in (
         ("Certificate", "cert-manager.io"),
         ("Issuer", "cert-manager.io"),
+        ("PrometheusRule", "monitoring.coreos.com"),
         ("ServiceMonitor", "monitoring.coreos.com"),
     ):
         plural = f"{kind.lower()}s"

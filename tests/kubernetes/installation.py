@@ -22,7 +22,8 @@ class Installation:
         self.kubelet = kubelet
         self.folder = Path(tempfile.mkdtemp(dir=SCRATCH)) / "kubernetes"
         shutil.copytree(DEPLOY / "kubernetes", self.folder, ignore=shutil.ignore_patterns("secrets"))
-        shutil.copytree(DEPLOY / "helm", self.folder.with_name("helm"))
+        for name in ("helm", "monitoring"):
+            shutil.copytree(DEPLOY / name, self.folder.with_name(name))
         (self.folder / "values.yaml").write_text(yaml.safe_dump(values) if values else "")
         self.delete_namespace()
         self.paste("Keys")

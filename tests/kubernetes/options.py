@@ -16,6 +16,7 @@ from customer import https
 from installation import Installation
 from kubelet import Kubelet
 from machines import GATEWAY
+from values import PLATFORM
 
 
 def options(kubelet: Kubelet) -> None:
@@ -26,11 +27,13 @@ def options(kubelet: Kubelet) -> None:
             replicas=5,
             certManager=on | {"dnsNames": ["events.example.com"]},
             serviceMonitor=on | {"labels": {"release": "prometheus"}},
+            prometheusRule=on | {"labels": {"release": "prometheus"}},
             networkPolicy=on | {"clients": [{"namespaceSelector": {"matchLabels": {"team": "shop"}}}]},
             ingress=on | {"host": "events.example.com", "className": "nginx", "tlsSecretName": "events"},
             image={"pullSecrets": ["registry"]},
             tolerations=[{"key": "dedicated", "operator": "Exists"}],
             nodeSelector={"kubernetes.io/os": "linux"},
+            **PLATFORM,
             **example(),
         )
         kubelet.ipv6 = True

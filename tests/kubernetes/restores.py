@@ -83,6 +83,8 @@ def offsite(kubelet: Kubelet) -> None:
         assert "--identity-file" in fails(lambda: site.shell(unencrypted))
         restore(site, GUIDE.block("Restore", 2))
         customer.check_nothing_lost()
+    with step("a backup without the scratch volume"):
+        site.shell("configure --set backup.s3.scratchVolume.enabled=false")
         site.paste("Backup")
     minio.kill()
 

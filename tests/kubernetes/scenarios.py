@@ -13,14 +13,16 @@ from pathlib import Path
 import control_plane
 import machines
 from commands import DEPLOY, SCRATCH, eventually, fails, run, step
-from control_plane import call
+from control_plane import CORE, call
 from customer import Customer
 from installation import GUIDE, Installation, install
 from kubelet import Kubelet
 from options import options
 from restores import offsite, recover
+from values import check_values
 
 HERE = Path(__file__).parent
+BUDGET = "/apis/policy/v1/namespaces/pushrail/poddisruptionbudgets/pushrail"
 ROLLOUT_JOB = "/apis/batch/v1/namespaces/pushrail/jobs/pushrail-rollout"
 
 
@@ -32,6 +34,7 @@ def chart(kubelet: Kubelet) -> None:
     with step("Argo CD runs the jobs without waiting for ready pods"):
         for job in ("init", "rollout"):
             assert "argocd.argoproj.io/hook: Sync" in (site.folder / f"{job}.yaml").read_text()
+    check_values()
     with step("invalid values are rejected"):
         for value, error in {
             "replicas=2": "replicas",
@@ -44,6 +47,11 @@ def chart(kubelet: Kubelet) -> None:
             "ingress.enabled=true": "ingress.host",
             "backup.s3.url=acme-backups": "url",
             "backup.s3.recipients={age1}": "needs backup.s3.url",
+            r"podLabels.app\.kubernetes\.io/name=mine": "podLabels cannot set",
+            "dnsConfig.options[0].value=2": "dnsConfig",
+            "serviceAccount.name=pushrail-rollout": "can evict",
+            "serviceAccount.annotations.role=mine": "needs serviceAccount.create",
+            "prometheusRule.enabled=true": "needs serviceMonitor.enabled",
         }.items():
             command = f"helm template ../helm/pushrail --set '{value}'"
             assert error in fails(lambda: site.shell(command))  # noqa: B023
@@ -132,6 +140,17 @@ def upgrade(kubelet: Kubelet) -> None:
         command.result()
         assert all(pod.definition["image"].endswith(":next") for pod in kubelet.nodes())
         site.paste("Upgrade", 1)
+    with step("a running node that is not ready blocks evictions, and is replaced first"):
+        # To Kubernetes, a drained node looks the same as a withdrawn one.
+        site.shell("admin node drain 2")
+        site.wait_for_nodes(2)
+        site.shell("getent hosts pushrail-2.pushrail-nodes")
+        eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "pushrail-1"}}
+        eventually("the budget", lambda: call("GET", BUDGET)["status"]["currentHealthy"] == 2)
+        assert "disruption budget" in fails(lambda: call("POST", f"{CORE}/pods/pushrail-1/eviction", eviction))
+        with rollout(site, customer, remaining=2):
+            site.shell("configure --set-string podAnnotations.restarted=once")
+        assert kubelet.nodes()[0].name == "pushrail-2"
     with step("a broken configuration stops at one pod, and is rolled back"), customer.publishing():
         others = site.pods()
         del others["pushrail-3"]

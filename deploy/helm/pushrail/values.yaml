@@ -32,9 +32,39 @@ env: []
 envFrom: []
 # Annotations for the nodes' pods.
 podAnnotations: {}
-# These apply to the nodes and to the chart's other pods.
+
+# The values from here to `securityContext` apply to the nodes and to the chart's other pods.
+podLabels: {}
 nodeSelector: {}
 tolerations: []
+priorityClassName: ""
+# For example, {options: [{name: ndots, value: "2"}]}. Keep ndots at 2 or more, or the nodes look up each other's names
+# outside Kubernetes first.
+dnsConfig: {}
+# Pods other than the nodes get only `nodeAffinity`. Each node needs its own machine, unless you replace the list
+# podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution.
+affinity: {}
+# Omits the default runAsUser, runAsGroup and fsGroup, which are 7400. Enable it on OpenShift, which assigns its own.
+platformAssignsUser: false
+# Overrides fields of each pod's security context. The defaults meet the `restricted` Pod Security Standard. Any user
+# works, because fsGroup gives access to the volumes and Secrets. If you change the user later, change fsGroup too.
+podSecurityContext: {}
+# Overrides fields of each container's security context. By default, the root file system is read-only, and the
+# container has no capabilities and cannot gain privileges.
+securityContext: {}
+
+# The service account of all pods except the rollout job's, which has its own. It needs no permissions in Kubernetes.
+serviceAccount:
+  create: false
+  # The default is `pushrail` if the chart creates the account, and otherwise the namespace's default account.
+  name: ""
+  annotations: {}
+
+service:
+  # Annotations for the Service `pushrail`, which clients use.
+  annotations: {}
+  # Annotations for the headless Service `pushrail-nodes`.
+  headlessAnnotations: {}
 
 # The time after which the jobs that form the cluster and replace its pods give up.
 jobDeadlineSeconds: 1800
@@ -62,7 +92,13 @@ backup:
     recipients: []
     # Space on the machine's own disk for one temporary copy of a node's data.
     scratchSize: 10Gi
-    # Your service account for backups and restores, if it provides the credentials instead of the Secret.
+    # Keeps that copy on the volume `backup-scratch` instead. The default size and class are those of `storage`.
+    scratchVolume:
+      enabled: false
+      size: ""
+      className: ""
+    # Your service account for backups and restores, if it provides the credentials instead of the Secret. It overrides
+    # `serviceAccount`.
     serviceAccountName: ""
 
 # Lets cert-manager issue the nodes' certificate. It is stored in the Secret `pushrail-tls`.
@@ -81,6 +117,14 @@ serviceMonitor:
   interval: 15s
   # The labels by which your Prometheus selects ServiceMonitors.
   labels: {}
+
+# Installs Pushrail's alerts for this cluster, for the Prometheus Operator.
+prometheusRule:
+  enabled: false
+  # The labels by which your Prometheus selects PrometheusRules.
+  labels: {}
+  # The `job` label of the nodes' metrics. Set it only if you scrape them without `serviceMonitor`.
+  job: ""
 
 # Limits incoming connections. Only nodes can reach the peer port. Outgoing connections are not limited.
 networkPolicy:

@@ -1,4 +1,5 @@
 {{- $s3 := .Values.backup.s3 -}}
+{{- $scratchVolume := and $s3.url ($s3.scratchVolume).enabled -}}
 {{- if and $s3.recipients (not $s3.url) }}
   {{- fail "backup.s3.recipients needs backup.s3.url, because backups on a volume are not encrypted" }}
 {{- end }}
@@ -20,11 +21,11 @@ spec:
       backoffLimit: 2
       template:
         metadata:
-          labels: {app.kubernetes.io/name: pushrail-backup}
+          {{- include "pushrail.labels" (list . "pushrail-backup") | nindent 10 }}
         spec:
-          {{- include "pushrail.pod" . | nindent 10 }}
+          {{- include "pushrail.jobPod" . | nindent 10 }}
           automountServiceAccountToken: false
-          {{- with $s3.serviceAccountName }}
+          {{- with $s3.serviceAccountName | default (include "pushrail.serviceAccount" .) }}
           serviceAccountName: {{ quote . }}
           {{- end }}
           restartPolicy: Never
@@ -42,7 +43,7 @@ spec:
               envFrom:
                 - secretRef: {name: pushrail-s3, optional: true}
               resources:
-                requests: {cpu: 100m, memory: 256Mi, ephemeral-storage: {{ $s3.scratchSize }}}
+                requests: {cpu: 100m, memory: 256Mi{{ if not $scratchVolume }}, ephemeral-storage: {{ $s3.scratchSize }}{{ end }}}
               {{- else }}
               # Each run transfers only what has changed, and replaces the previous backup.
               args: [backup, --to=/backups/latest]
@@ -57,7 +58,9 @@ spec:
                 - {name: tmp, mountPath: /tmp}
           volumes:
             - name: tmp
-              {{- if $s3.url }}
+              {{- if $scratchVolume }}
+              persistentVolumeClaim: {claimName: backup-scratch}
+              {{- else if $s3.url }}
               emptyDir: {sizeLimit: {{ $s3.scratchSize }}}
               {{- else }}
               emptyDir: {}
@@ -82,5 +85,15 @@ metadata:
     helm.sh/resource-policy: keep
 spec:
   {{- include "pushrail.claim" .Values.backup.storage | nindent 2 }}
+{{- else if $scratchVolume }}
+---
+# All runs share one claim. With ephemeral volumes, each finished pod in the CronJob's history would keep its own.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: backup-scratch
+  namespace: {{ .Release.Namespace }}
+spec:
+  {{- include "pushrail.claim" (merge (dict) $s3.scratchVolume .Values.storage) | nindent 2 }}
 {{- end }}
 {{- end }}

@@ -14,10 +14,13 @@ spec:
   activeDeadlineSeconds: {{ int .Values.jobDeadlineSeconds }}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: pushrail-init}
+      {{- include "pushrail.labels" (list . "pushrail-init") | nindent 6 }}
     spec:
-      {{- include "pushrail.pod" . | nindent 6 }}
+      {{- include "pushrail.jobPod" . | nindent 6 }}
       automountServiceAccountToken: false
+      {{- with include "pushrail.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       restartPolicy: Never
       terminationGracePeriodSeconds: 1
       containers:

@@ -10,10 +10,13 @@ kind: Pod
 metadata:
   name: maintenance
   namespace: {{ .Release.Namespace }}
+  {{- with .Values.podLabels }}
+  labels: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
-  {{- include "pushrail.pod" . | nindent 2 }}
+  {{- include "pushrail.jobPod" . | nindent 2 }}
   automountServiceAccountToken: false
-  {{- with $s3.serviceAccountName }}
+  {{- with $s3.serviceAccountName | default (include "pushrail.serviceAccount" .) }}
   serviceAccountName: {{ quote . }}
   {{- end }}
   terminationGracePeriodSeconds: 1

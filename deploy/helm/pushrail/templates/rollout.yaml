@@ -14,9 +14,9 @@ spec:
   activeDeadlineSeconds: {{ int .Values.jobDeadlineSeconds }}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: pushrail-rollout}
+      {{- include "pushrail.labels" (list . "pushrail-rollout") | nindent 6 }}
     spec:
-      {{- include "pushrail.pod" . | nindent 6 }}
+      {{- include "pushrail.jobPod" . | nindent 6 }}
       serviceAccountName: pushrail-rollout
       restartPolicy: Never
       terminationGracePeriodSeconds: 1

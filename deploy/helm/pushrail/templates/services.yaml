@@ -5,9 +5,12 @@ metadata:
   name: pushrail-nodes
   namespace: {{ .Release.Namespace }}
   labels: {app.kubernetes.io/name: pushrail, app.kubernetes.io/component: nodes}
+  {{- with (.Values.service).headlessAnnotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   clusterIP: None
-  # Publish pods that are not ready yet, because nodes must find each other before they can become ready.
+  # Publish pods that are not ready, because nodes must find each other to become ready, and a withdrawn node votes.
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: pushrail}
   ports:
@@ -21,6 +24,9 @@ kind: Service
 metadata:
   name: pushrail
   namespace: {{ .Release.Namespace }}
+  {{- with (.Values.service).annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   selector: {app.kubernetes.io/name: pushrail}
   ports:

@@ -25,21 +25,20 @@ spec:
     matchLabels: {app.kubernetes.io/name: pushrail}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: pushrail}
+      {{- include "pushrail.labels" (list . "pushrail") | nindent 6 }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
       {{- include "pushrail.pod" . | nindent 6 }}
       automountServiceAccountToken: false
+      {{- with include "pushrail.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       # The grace period must be longer than the preStop sleep and the node's `shutdown.limit` together.
       terminationGracePeriodSeconds: 45
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {app.kubernetes.io/name: pushrail}
+      {{- $affinity := include "pushrail.affinity" . | fromYaml }}
+      affinity: {{- mergeOverwrite $affinity (.Values.affinity | default dict) | toYaml | nindent 8 }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
