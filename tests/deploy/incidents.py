@@ -72,6 +72,7 @@ INCIDENTS = [
         "all nodes lose DNS, and the leader changes",
         {"* node_fault cause=outbound_network": [1], "n1 auto_*": [1, 1, 1, 0], "n2 auto_*": [0, 0, 0, 0, 1]},
         {"OutboundNetworkDown": [""]},
+        summary="Automatic disabling is paused in {job}, because nodes cannot connect to destinations: n1 n2 n3.",
     ),
     Incident(
         "all disks stall",
@@ -125,7 +126,7 @@ def _checks(incident: Incident, rules: dict[str, Any], job: str) -> dict[str, An
     if incident.summary:
         labels = _labels(alerts[0])
         rule = rules[labels.pop("alertname")]
-        annotations = rule["annotations"] | {"summary": incident.summary}
+        annotations = rule["annotations"] | {"summary": incident.summary.format(job=job)}
         expected = {"exp_labels": labels | rule["labels"], "exp_annotations": annotations}
         checks["alert_rule_test"] = [{"alertname": rule["alert"], "eval_time": times[0], "exp_alerts": [expected]}]
     return checks

@@ -142,7 +142,7 @@ def upgrade(kubelet: Kubelet) -> None:
         site.paste("Upgrade", 1)
     with step("a running node that is not ready blocks evictions, and is replaced first"):
         # To Kubernetes, a drained node looks the same as a withdrawn one.
-        site.shell("admin node drain 2")
+        site.shell("pod=2 admin node drain 2")
         site.wait_for_nodes(2)
         site.shell("getent hosts pushrail-2.pushrail-nodes")
         eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "pushrail-1"}}

@@ -99,8 +99,11 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "The nodes of {{ $labels.job }} cannot connect to destinations. Automatic disabling is paused."
-          runbook: runbook.md#the-network-is-slow-or-broken
+          summary: >-
+            Automatic disabling is paused in {{ $labels.job }}, because nodes cannot connect to destinations:
+            {{- range printf "max_over_time(pushrail_node_fault{job=%q, cause='outbound_network'}[5m]) == 1"
+            $labels.job | query | sortByLabel "instance" }} {{ .Labels.instance }}{{ end }}.
+          runbook: runbook.md#a-node-is-half-broken
 
       - alert: PushrailAttemptsFail
         # The minimum rate ignores a few retries on an idle node. The cause is not a label, because a change of the
@@ -116,7 +119,7 @@ groups:
             Over 90% of the attempts on {{ $labels.instance }} fail.
             {{- range printf "topk(1, sum by (cause) (rate(pushrail_attempts_total{job=%q, instance=%q}[3m])))"
             $labels.job $labels.instance | query }} The most frequent cause is {{ .Labels.cause }}.{{ end }}
-          runbook: runbook.md#the-network-is-slow-or-broken
+          runbook: runbook.md#a-node-is-half-broken
 
       - alert: PushrailPeerLinkBroken
         # Both ends must have a working link to some node. PushrailNodeDown reports a node that is dead or cut off.
