@@ -177,10 +177,11 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
   const char *suffix = name ? strrchr(name, '.') : NULL;
   if (!suffix || strcmp(suffix, ".test"))
     return REAL(getaddrinfo)(name, service, hints, found);
+  uint32_t fault = controls->outbound;
   // By default, the resolver makes two attempts of five seconds each.
   for (int64_t began = monotonic_ms(); controls->outbound == LOOKUPS_TIME_OUT && monotonic_ms() - began < 10000;)
     usleep(20000);
-  if (controls->outbound == LOOKUPS_FAIL || controls->outbound == LOOKUPS_TIME_OUT)
+  if (fault == LOOKUPS_FAIL || fault == LOOKUPS_TIME_OUT)
     return EAI_AGAIN;
   uint16_t hash = 0;
   for (; name < suffix; name++)

@@ -313,6 +313,7 @@ impl Cluster {
                 }
                 return Ok(PollResult::Done(Ok(())));
             }
+            self.resume_nodes_without_shards(&behind).await;
             let numbers: Vec<u64> = behind.iter().copied().filter_map(member_node_id).collect();
             let missing = format!(
                 "the members are {members:?}, of which {numbers:?} are behind or not live; {} shards have no \
@@ -333,6 +334,22 @@ impl Cluster {
                 WaitError::Unknown(reason) => WaitError::Unknown(describe(reason)),
             })
         })
+    }
+
+    /// Calls `node resume`, as an operator would after a repair. A node that has withdrawn repeatedly would otherwise
+    /// wait for minutes before it returns.
+    async fn resume_nodes_without_shards(&self, members: &[&v1::Member]) {
+        let idle = members
+            .iter()
+            .filter(|member| member.shards_owned == 0 && !member.joining && !member.removing);
+        let idle: Vec<u64> = idle.copied().filter_map(member_node_id).collect();
+        for node in idle {
+            if let Some(client) = self.client(node) {
+                // The next poll repeats a call that fails.
+                let call = client.resume_node(v1::ResumeNodeRequest { node });
+                drop(tokio::time::timeout(Duration::from_millis(500), call).await);
+            }
+        }
     }
 
     /// Returns the nodes that have exited unexpectedly. The cluster may still list them as members.

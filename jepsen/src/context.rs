@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::cluster::Cluster;
 use crate::history::{FaultRecord, HistoryRecord};
@@ -42,6 +42,7 @@ pub struct RunContext {
     pub rate: u32,
     /// A lock that allows only one network fault at a time.
     pub links: tokio::sync::Mutex<()>,
+    ends_at: Instant,
     recent_events: Mutex<VecDeque<AckedEvent>>,
     published: AtomicU64,
     failed: AtomicBool,
@@ -64,11 +65,23 @@ impl RunContext {
             destinations,
             rate,
             links: tokio::sync::Mutex::default(),
+            ends_at: Instant::now(),
             recent_events: Mutex::default(),
             published: AtomicU64::new(0),
             failed: AtomicBool::new(false),
             phase: Mutex::default(),
         }
+    }
+
+    /// Sets how long faults are injected, counted from now.
+    pub fn with_time_left(mut self, time: Duration) -> Self {
+        self.ends_at = Instant::now() + time;
+        self
+    }
+
+    /// Returns how much longer faults are injected.
+    pub fn time_left(&self) -> Duration {
+        self.ends_at.saturating_duration_since(Instant::now())
     }
 
     /// Records that a node exited unexpectedly. No more faults are injected after that, because the exit already fails

@@ -1,4 +1,4 @@
-//! The faults that can be injected, one per file. Each fault picks its target nodes, stays active for a few seconds,
+//! The faults that can be injected, one per file. Each fault picks its target nodes, stays active for a while,
 //! and then undoes its effects.
 
 use std::io;
@@ -18,12 +18,18 @@ mod delay;
 mod disk;
 mod hostile;
 mod kill;
+mod lasting;
+mod latency;
+mod link;
 mod members;
+mod outbound;
 mod partition;
 mod power;
 mod receivers;
 mod restart;
 mod rolling;
+mod slow;
+mod stall;
 mod stop;
 
 /// The timeout for a node to stop gracefully.
@@ -51,6 +57,11 @@ pub trait Fault: Send + Sync {
     /// Returns whether no other fault may be active together with this one. That is the case if this fault needs a
     /// working majority of the nodes, or if Pushrail's guarantees do not cover this fault combined with another.
     fn is_exclusive(&self) -> bool {
+        self.is_lasting()
+    }
+
+    /// Returns whether the fault can last long enough to check that the cluster resumes its work in spite of it.
+    fn is_lasting(&self) -> bool {
         false
     }
 
@@ -75,6 +86,11 @@ pub fn all_faults() -> Vec<Arc<dyn Fault>> {
         Arc::new(hostile::HostileFault),
         Arc::new(restart::RestartFault),
         Arc::new(rolling::RollingRestartFault),
+        Arc::new(stall::StallFault),
+        Arc::new(slow::SlowDisksFault),
+        Arc::new(latency::LatencyFault),
+        Arc::new(link::LinkFault),
+        Arc::new(outbound::OutboundNetworkFault),
     ]
 }
 

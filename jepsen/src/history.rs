@@ -66,6 +66,8 @@ pub enum HistoryRecord {
     Restore(RestoreRecord),
     /// An injected fault, with the times at which it began and ended.
     Fault(FaultRecord),
+    /// A period in which the test machine was overloaded.
+    Starved(StarvedPeriod),
     /// An observed leader change.
     Leader(LeaderChange),
     /// The lifetime of one process of a node.
@@ -345,6 +347,21 @@ pub struct FaultRecord {
     pub stopped: Vec<u64>,
     /// If a node did not react to the fault as required, a description of what it failed to do.
     pub unmet: Option<String>,
+    /// If the fault is known to leave a healthy majority, the nodes that may be outside that majority.
+    #[serde(default)]
+    pub impaired: Option<Vec<u64>>,
+    /// The node that could not connect to the receivers.
+    #[serde(default)]
+    pub no_outbound: Option<u64>,
+}
+
+/// A period in which the test machine was short of CPU time, or its disk was slow.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct StarvedPeriod {
+    /// When the period began.
+    pub began: Micros,
+    /// When the period ended.
+    pub ended: Micros,
 }
 
 /// An observed leader change.
@@ -496,6 +513,8 @@ pub struct History {
     pub restores: Vec<RestoreRecord>,
     /// The faults that were injected.
     pub faults: Vec<FaultRecord>,
+    /// The periods in which the test machine was overloaded.
+    pub starved: Vec<StarvedPeriod>,
     /// The observed leader changes.
     pub leaders: Vec<LeaderChange>,
     /// The lifetimes of the node processes that ended during the run.
@@ -580,6 +599,7 @@ impl History {
             HistoryRecord::Read(read) => self.reads.push(read),
             HistoryRecord::Restore(restore) => self.restores.push(restore),
             HistoryRecord::Fault(fault) => self.faults.push(fault),
+            HistoryRecord::Starved(period) => self.starved.push(period),
             HistoryRecord::Leader(leader) => self.leaders.push(leader),
             HistoryRecord::Life(lifetime) => self.lifetimes.push(lifetime),
             HistoryRecord::Rest(rest) => self.rest = Some(rest),

@@ -32,5 +32,6 @@ pub mod rules;
 pub mod run;
 pub mod shim;
 pub mod sockets;
+mod starvation;
 pub mod tenants;
 pub mod workloads;

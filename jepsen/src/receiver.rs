@@ -4,7 +4,6 @@
 
 use std::collections::{BTreeMap, HashSet};
 use std::io;
-use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -157,13 +156,13 @@ impl Receiver {
         })
     }
 
-    /// Returns the URL of a destination.
+    /// Returns the URL of a destination. Each has its own host name, which only the preloaded library resolves.
     pub fn url(&self, tenant: &str, destination: &str) -> String {
-        format!("http://{}{}", self.address(), endpoint_path(tenant, destination))
-    }
-
-    fn address(&self) -> SocketAddr {
-        self.port.address()
+        let port = self.port.address().port();
+        format!(
+            "http://{tenant}-{destination}.test:{port}{}",
+            endpoint_path(tenant, destination)
+        )
     }
 
     /// Returns the number of requests received so far, whether or not they were accepted.

@@ -18,6 +18,7 @@ use crate::plan::TENANTS;
 use crate::ports::ReservedPort;
 use crate::process::{OnHarnessExit, Process, log_tail};
 use crate::recorder::payload_hash;
+use crate::shim::FaultShim;
 
 /// The timeout for a command, and for the start of the restored node.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -78,8 +79,10 @@ impl<'a> RestoreDrill<'a> {
             format!("--http-listen={http}"),
         ];
         let log = self.directory.join("log");
-        let node =
-            Process::spawn_with_env(&self.env.settings, self.program, &args, OnHarnessExit::Kill, &log);
+        // Without the library, the node could not resolve the receivers' names, so its requests would go unnoticed.
+        let shim = FaultShim::new(&self.directory, Path::new(&data)).map_err(inconclusive_error)?;
+        let environment = [shim.environment(), self.env.settings.clone()].concat();
+        let node = Process::spawn_with_env(&environment, self.program, &args, OnHarnessExit::Kill, &log);
         let mut node = node.map_err(inconclusive_error)?;
         self.env.network.register_process(RESTORED_NODE, node.pid());
         let found = self.read_restored_data(&client).await;

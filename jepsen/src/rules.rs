@@ -10,6 +10,7 @@ mod duplicates;
 mod idempotency;
 mod lost;
 mod paused;
+pub(crate) mod progress;
 mod reads;
 mod records;
 mod restored;
@@ -41,5 +42,6 @@ pub fn all_rules() -> Vec<Box<dyn Rule>> {
         Box::new(duplicates::DuplicatesRule),
         Box::new(restored::RestoreRule),
         Box::new(convergence::ConvergenceRule),
+        Box::new(progress::ProgressRule),
     ]
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -23,6 +23,7 @@ use crate::proxy::SimulatedNetwork;
 use crate::receiver::{FailureMode, Receiver};
 use crate::recorder::HistoryRecorder;
 use crate::rng::SeededRng;
+use crate::starvation::StarvationMonitor;
 use crate::tenants;
 use crate::workloads::Workload;
 
@@ -81,6 +82,8 @@ pub async fn run(options: &RunOptions) -> Result<(), String> {
         binaries: options.binaries.clone(),
     }));
     let context = Arc::new(set_up(options, &recorder).await?);
+    let _starvation = StarvationMonitor::start(&options.out, recorder.clone())
+        .map_err(|error| format!("monitor the machine: {error}"))?;
     let background = [
         AbortOnDropHandle::new(tokio::spawn(monitor_cluster(Arc::clone(&context)))),
         AbortOnDropHandle::new(tokio::spawn(report_progress(Arc::clone(&context)))),
@@ -172,7 +175,7 @@ async fn set_up(options: &RunOptions, recorder: &HistoryRecorder) -> Result<RunC
     let client = context.cluster.cluster_client()?;
     let created = tenants::create_all(&context, &client).await;
     created.map_err(|error| format!("failed to create tenants and destinations: {error}"))?;
-    Ok(context)
+    Ok(context.with_time_left(options.time))
 }
 
 /// Returns the nodes' configuration. If all nodes run the same version, the Raft log is limited to few entries, so that
@@ -196,17 +199,18 @@ fn node_settings(two_versions: bool) -> Vec<(String, String)> {
 /// is repeated.
 async fn inject_faults(context: &RunContext, options: &RunOptions) -> Result<(), FaultError> {
     let mut rng = SeededRng::new(options.seed, "faults");
-    let end = Instant::now() + options.time;
     let mut queue: Vec<Arc<dyn Fault>> = Vec::new();
     while !context.has_failed() && !context.recorder.has_failed() {
         let pause = rng.duration_between(PAUSE_BETWEEN_FAULTS[0], PAUSE_BETWEEN_FAULTS[1]);
-        if options.faults.is_empty() || Instant::now() + pause >= end {
-            tokio::time::sleep_until(end).await;
+        if options.faults.is_empty() || pause >= context.time_left() {
+            sleep(context.time_left()).await;
             return Ok(());
         }
         sleep(pause).await;
         if queue.is_empty() {
             queue = rng.shuffle(options.faults.clone());
+            // Lasting faults are popped last, so that they do not use up a short run.
+            queue.sort_by_key(|fault| !fault.is_lasting());
         }
         let Some(first) = queue.pop() else { continue };
         let second = if first.is_exclusive() || !rng.one_in(3) {

@@ -236,6 +236,31 @@ mod tests {
     }
 
     #[test]
+    fn delays_apply_only_to_their_files() {
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("data");
+        fs::create_dir_all(data.join("state")).unwrap();
+        let shim = FaultShim::new(directory.path(), &data).unwrap();
+        let finishes = |seconds: &str, script: &str| {
+            let mut shell = Command::new("timeout");
+            shell.args([seconds, "bash", "-c", script]).current_dir(&data);
+            shell.envs(shim.environment()).status().unwrap().success()
+        };
+
+        shim.delay_state_reads(HANG).unwrap();
+        shim.delay_syncs(HANG).unwrap();
+
+        assert!(finishes(
+            "60",
+            "echo >a; echo >state/a; echo >../a; read <a && sync ../a"
+        ));
+        assert!(!finishes("0.2", "read <state/a"));
+        assert!(!finishes("0.2", "sync a"));
+        shim.delay_disk(HANG).unwrap();
+        assert!(!finishes("0.2", "read <a"));
+    }
+
+    #[test]
     fn shim_applies_clock_and_disk_faults() {
         let directory = tempfile::tempdir().unwrap();
         let shim = FaultShim::new(directory.path(), directory.path()).unwrap();

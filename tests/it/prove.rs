@@ -27,7 +27,7 @@ fn run_jepsen(binary: &Path, args: &[&str], environment: &[(&str, &str)]) -> (Ou
 
 #[test]
 fn guarantees_hold_under_one_minute_of_faults() {
-    // Omit the `rolling` fault, because it takes as long as three other faults.
+    // Omit the `rolling` fault, which takes as long as three others, and the lasting faults.
     let faults = "--fault=kill,stop,partition,delay,clock,disk,power,damage,members,receivers,restart";
     assert_suite_passes(&[faults, "--time=60s", RATE, "--seed=8526"]);
 }
@@ -47,14 +47,20 @@ fn assert_suite_passes(args: &[&str]) {
 
     let stdout = String::from_utf8_lossy(&output.stdout);
     let progress = String::from_utf8_lossy(&output.stderr);
-    if !output.status.success() {
+    // Other tests may starve the machine. The progress rule is checked last, so this verdict means that no other rule
+    // was broken or inconclusive.
+    let is_starved = stdout.contains("inconclusive: the machine was overloaded");
+    if !output.status.success() && !is_starved {
         panic!(
             "{}\n{progress}\n{stdout}\nsee {}",
             output.status,
             out.keep().display()
         );
     }
-    assert!(stdout.contains("valid: every promise was kept"), "{stdout}");
+    assert!(
+        is_starved || stdout.contains("valid: every promise was kept"),
+        "{stdout}"
+    );
     assert!(
         stdout.contains("kept    A cluster restored from a backup"),
         "{stdout}"

@@ -1,7 +1,7 @@
 //! Checks that no attempt is made before it is due, according to both the cluster's records and the receivers' clock.
 
 use crate::checker::{IndexedHistory, RuleResult, Violation};
-use crate::history::{AttemptRecord, EventArrival, Micros};
+use crate::history::{AttemptRecord, EventArrival, History, Micros};
 use crate::rules::Rule;
 
 /// A retry delay that is measured on the receivers' clock may be shorter than required by this fraction. The tolerance
@@ -14,7 +14,10 @@ const SLACK: Micros = 100_000;
 /// The longest time that can pass between a leader change and its appearance in the history.
 const SEEN_WITHIN: Micros = 2_000_000;
 
-/// The rule that retries wait for their full delay.
+/// How long before or after an outbound fault an attempt may fail and still be retried early.
+const NEAR_OUTBOUND_FAULT: Micros = 30_000_000;
+
+/// The rule that retries wait for their full delay, unless the sending node's own network caused the failure.
 pub(super) struct RetryDelayRule;
 
 impl Rule for RetryDelayRule {
@@ -36,10 +39,16 @@ impl Rule for RetryDelayRule {
             // been sent twice over a broken connection, while another attempt never got the response that rejected its
             // batch.
             let sizes = arrivals.iter().map(|arrival| arrival.together.max(1));
-            let are_paired = sizes.eq(attempts.iter().map(|attempt| attempt.together.max(1)));
+            let are_paired = sizes.eq(attempts.iter().map(|attempt| attempt.together.max(1)))
+                && !attempts
+                    .iter()
+                    .any(|attempt| failed_in_outbound_fault(indexed.history, attempt));
             for (index, pair) in attempts.windows(2).enumerate() {
                 let [before, after] = pair else { continue };
-                if before.run != after.run || !before.effective {
+                // A new run starts at once if a dead letter is replayed, or if a node withdraws because of its network.
+                let may_restart =
+                    before.next_due.is_none() || failed_in_outbound_fault(indexed.history, before);
+                if !before.effective || (before.run != after.run && may_restart) {
                     continue;
                 }
                 retries += 1;
@@ -59,6 +68,18 @@ impl Rule for RetryDelayRule {
         finding.checked = RuleResult::new(retries, "retry").checked;
         finding
     }
+}
+
+/// Whether the attempt got no response, at about the time when its node could not connect to the receivers.
+fn failed_in_outbound_fault(history: &History, attempt: &AttemptRecord) -> bool {
+    let at = attempt.started.saturating_sub(history.run.began_unix);
+    !attempt.delivered
+        && attempt.status.is_none()
+        && history.faults.iter().any(|fault| {
+            fault.no_outbound == Some(attempt.node)
+                && fault.began <= at + NEAR_OUTBOUND_FAULT
+                && at <= fault.ended + NEAR_OUTBOUND_FAULT
+        })
 }
 
 /// Returns whether the run had a clock fault and the leader changed in or near this interval. In that case the
@@ -133,6 +154,28 @@ mod tests {
         });
 
         assert!(found[0].contains("400 ms before"), "{found:?}");
+    }
+
+    #[test]
+    fn only_outbound_failure_may_restart_early() {
+        let violations = |node, status| {
+            let found = find_violations(&super::RetryDelayRule, |history| {
+                add_retry(history);
+                history.run.began_unix = history.attempts[0].started;
+                history.attempts[0].status = status;
+                let retry = history.attempts.last_mut().unwrap();
+                (retry.run, retry.started) = (2, retry.started - 500_000);
+                history.faults.push(FaultRecord {
+                    no_outbound: Some(node),
+                    ..FaultRecord::default()
+                });
+            });
+            found.len()
+        };
+
+        assert_eq!(violations(1, None), 0);
+        assert_eq!(violations(2, None), 1);
+        assert_eq!(violations(1, Some(503)), 1);
     }
 
     #[test]
