@@ -165,6 +165,18 @@ def test_child_rejects_used_http_client(is_async: bool, address: str) -> None:
     assert caller.connection() == parent
 
 
+def test_child_rejects_client_that_application_used(address: str) -> None:
+    http = httpx.Client()
+    caller = Caller(False, address, http)
+    http.post(f"{address}/v1/tenants/acme")
+
+    def work() -> None:
+        with pytest.raises(RuntimeError, match="before a fork"):
+            caller.connection()
+
+    join(spawn(work))
+
+
 def test_child_rejects_used_transport(is_async: bool, address: str) -> None:
     transport: Any = httpx.AsyncHTTPTransport() if is_async else httpx.HTTPTransport()
     caller = Caller(is_async, address, lambda: (httpx.AsyncClient if is_async else httpx.Client)(transport=transport))

@@ -42,16 +42,19 @@ class PerProcess(Generic[T]):
 def claim(http_client: T) -> T:
     """Reserves an HTTP client for this process, or fails if it may have another process's connections."""
     process = _current_process()
-    # Several clients can share a transport, which holds the connections. httpx has no public accessor for it.
-    attributes = getattr(http_client, "__dict__", {})
-    transports = [attributes.get("_transport"), *attributes.get("_mounts", {}).values()]
-    pools = [pool for pool in transports if isinstance(pool, _POOL_TYPES)]
-    if any(_owners.setdefault(holder, process) != process for holder in (http_client, *pools)):
+    if any(_owners.setdefault(holder, process) != process for holder in (http_client, *_pools(http_client))):
         raise RuntimeError(
             "http_client was used before a fork, so its connections belong to the parent process; "
             "pass a function that creates a new client and transport, such as http_client=lambda: httpx.Client(...)"
         )
     return http_client
+
+
+def _pools(http_client: object) -> list[object]:
+    # Several clients can share a transport, which holds the connections. httpx has no public accessor for it.
+    attributes = getattr(http_client, "__dict__", {})
+    transports = [attributes.get("_transport"), *attributes.get("_mounts", {}).values()]
+    return [pool for pool in transports if isinstance(pool, _POOL_TYPES)]
 
 
 def _current_process() -> Process:
@@ -61,8 +64,13 @@ def _current_process() -> Process:
 
 def _after_fork() -> None:
     global _fork_count
+    parent = os.getppid(), _fork_count
     _fork_count += 1
     _inherited.extend(value for instance in _instances for value in instance._values.values())
+    # The application may have opened connections with its own requests.
+    for pool in (pool for value in _inherited for pool in _pools(value)):
+        if getattr(getattr(pool, "_pool", None), "connections", None):
+            _owners.setdefault(pool, parent)
 
 
 if hasattr(os, "register_at_fork"):
