@@ -279,10 +279,10 @@ pub enum ReadError {
         /// The requested index.
         requested: LogIndex,
     },
-    /// The shard's owner did not confirm in time that it has applied the change.
+    /// A node that holds a lease did not confirm in time that it has applied the change.
     #[error("node {owner} has not confirmed that it applied the change at index {requested}")]
     Fence {
-        /// The shard's owner.
+        /// The late node, which may be a previous owner of the shard.
         owner: NodeId,
         /// The log index that the owner's fence had to reach. A fence is the index that a node reports to promise that
         /// it starts no attempt based on an older state. It can be lower than the owner's applied index.

@@ -1,5 +1,5 @@
 //! Decides when a leader transfers its leadership, and to which node.
 
+pub(crate) mod candidacy;
 pub(crate) mod candidates;
-pub(crate) mod drain;
 pub(crate) mod handover;

@@ -7,6 +7,7 @@
 pub(crate) mod catchup;
 pub(crate) mod leader_client;
 pub(crate) mod leader_service;
+pub(crate) mod renewal;
 pub(crate) mod table;
 
 use std::collections::VecDeque;
@@ -14,22 +15,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use pushrail_model::format;
-use pushrail_model::ids::{BootId, LogIndex};
+use pushrail_model::ids::LogIndex;
 use pushrail_model::time::{Span, Timestamp};
-use tokio::sync::{Notify, watch};
-use tokio::time::MissedTickBehavior;
-use tokio_util::sync::CancellationToken;
+use tokio::sync::Notify;
 
-use crate::config::{LEASE_DURATION, LEASE_INTERVAL};
+use crate::config::LEASE_DURATION;
 use crate::disk::DiskSpace;
-use crate::error::ReadError;
 use crate::faulty::{self, InjectedBug};
 use crate::lease::catchup::CatchUpProgress;
-use crate::lease::leader_client::LeaderClient;
-use crate::propose::transport::KnownLeader;
-use crate::state::local::LocalState;
-use crate::status::{BuildInfo, CertificateExpiry, MemberReport, PendingWork};
+use crate::status::health::Fault;
+use crate::status::{CertificateExpiry, PendingWork};
 use crate::time::clock::Clock;
 
 /// The number of lease responses that are kept to estimate how stale this node's state is. They cover about ten
@@ -40,9 +35,6 @@ const COMMIT_HISTORY_LEN: usize = 32;
 /// expired. The leader does so after 2.2 s of real time (`LEASE_DURATION` plus `LEASE_MARGIN`). The state's time can
 /// fall behind real time by 10% plus 100 ms, so this value is 2.2 s minus 10% minus 100 ms.
 const LAPSE_THRESHOLD: Duration = Duration::from_millis(1_880);
-
-/// After this long without a response, a node asks the other members whether it has been removed.
-const REMOVAL_CHECK_AFTER: Duration = Duration::from_secs(3);
 
 /// The leader's response to a lease request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -136,14 +128,28 @@ pub(crate) struct LocalStatus {
     pub leaving: bool,
     /// Whether this stopping node has recorded all its attempts.
     pub attempts_recorded: bool,
-    /// Whether this node is out of service but still running.
+    /// Whether an operator has taken this node out of service.
     pub drained: bool,
+    /// The fault because of which this node has taken itself out of service.
+    pub withdrawn: Option<Fault>,
     /// The space on this node's disk.
     pub disk: Option<DiskSpace>,
     /// When this node's TLS certificates expire.
     pub certificates: CertificateExpiry,
     /// The number of destinations whose credentials this node cannot decrypt.
     pub locked_destinations: u64,
+}
+
+impl LocalStatus {
+    /// Whether this node should neither lead nor own shards.
+    pub(crate) fn is_out_of_service(&self) -> bool {
+        self.drained || self.withdrawn.is_some()
+    }
+
+    /// Whether this node lets its lease expire. A stalled node could not apply a request to release its shards.
+    pub(crate) fn declines_lease(&self) -> bool {
+        self.withdrawn.is_some_and(Fault::delays_state)
+    }
 }
 
 /// Tracks the lease that the leader granted.
@@ -332,6 +338,30 @@ impl LeaseTracker {
         self.urgent.notify_one();
     }
 
+    /// Records that this node has withdrawn or returned, and notifies the leader immediately.
+    pub(crate) fn set_withdrawn(&self, withdrawn: Option<Fault>) {
+        self.reported
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .withdrawn = withdrawn;
+        self.urgent.notify_one();
+    }
+
+    /// Whether this node has an unexpired lease, even one that it cannot use yet.
+    pub(crate) fn is_granted(&self) -> bool {
+        let lease_state = self.lease_state.lock().unwrap_or_else(PoisonError::into_inner);
+        lease_state.valid_until > Some(self.clock.monotonic())
+    }
+
+    /// Returns the commit index that a leader last announced.
+    pub(crate) fn leader_commit(&self) -> LogIndex {
+        let lease_state = self.lease_state.lock().unwrap_or_else(PoisonError::into_inner);
+        lease_state
+            .commit_history
+            .back()
+            .map_or(LogIndex(0), |(commit, _)| *commit)
+    }
+
     /// Returns the time since a leader with a majority last responded, or `None` if none ever has.
     pub(crate) fn time_since_response(&self) -> Option<Duration> {
         let lease_state = self.lease_state.lock().unwrap_or_else(PoisonError::into_inner);
@@ -352,87 +382,6 @@ impl LeaseTracker {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .clone()
-    }
-}
-
-/// Periodically requests a lease from the current leader until `stop` is cancelled.
-pub(crate) async fn run_renewal_loop(
-    leader_client: Arc<LeaderClient>,
-    tracker: Arc<LeaseTracker>,
-    state: LocalState,
-    (boot, build): (BootId, Option<BuildInfo>),
-    clock: Arc<dyn Clock>,
-    mut leader: watch::Receiver<Option<KnownLeader>>,
-    stop: CancellationToken,
-) {
-    let mut tick = tokio::time::interval(LEASE_INTERVAL);
-    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut failing_since = None;
-    // The commit index that this node must apply before it can get a lease, if it is behind.
-    let mut level = None;
-    loop {
-        tokio::select! {
-            _ = tick.tick() => {}
-            // Send a request to a new leader immediately.
-            Ok(()) = leader.changed() => {}
-            () = tracker.urgent.notified() => {}
-            // Send a lease request as soon as this node has caught up.
-            Ok(()) = state.await_applied(level.unwrap_or_default(), LEASE_INTERVAL), if level.is_some() => {}
-            () = stop.cancelled() => return,
-        }
-        level = None;
-        let reported = tracker.local_status();
-        let applied = state.applied_index();
-        let report = MemberReport {
-            boot,
-            applied,
-            fence: reported.fence,
-            clock: clock.wall(),
-            format: format::NEWEST,
-            work: reported.work.clone(),
-            leaving: reported.leaving || reported.drained,
-            // A drained node without shards has recorded all its attempts, because a shard is released only after its
-            // attempts are recorded.
-            attempts_recorded: reported.attempts_recorded || (reported.drained && reported.work.shards == 0),
-            behind: tracker.is_behind(applied),
-            drained: reported.drained,
-            disk: reported.disk,
-            build: build.clone(),
-            certificates: reported.certificates,
-            locked_destinations: reported.locked_destinations,
-        };
-        // Order: read the clock before sending the request. The lease is measured from this time, so a later reading
-        // could make it last longer here than on the leader.
-        let sent = clock.monotonic();
-        let response = tokio::select! {
-            response = leader_client.request_lease(&report) => response,
-            // Abandon the request and send a new one, because the leader has changed.
-            Ok(()) = leader.changed() => {
-                tick.reset_immediately();
-                continue;
-            }
-            () = stop.cancelled() => return,
-        };
-        match response {
-            Ok(grant) => {
-                failing_since = None;
-                tracker.apply_grant(&grant, sent);
-                // If the lease was withheld because this node is behind, request it again as soon as the commit index
-                // is applied. If it was withheld for another reason, an early request would not help.
-                level = (report.behind && grant.length.is_zero()).then_some(grant.commit);
-            }
-            Err(ReadError::Removed) => leader_client.signal_removed(),
-            Err(error) => {
-                tracing::debug!(%error, "failed to obtain a lease from the leader");
-                let since = *failing_since.get_or_insert(sent);
-                if sent.saturating_duration_since(since) >= REMOVAL_CHECK_AFTER {
-                    failing_since = None;
-                    if leader_client.is_removed(&report).await {
-                        leader_client.signal_removed();
-                    }
-                }
-            }
-        }
     }
 }
 

@@ -10,7 +10,7 @@ pub const RAFT_IS_LEADER: &str = "pushrail_raft_is_leader";
 pub const RAFT_TERM: &str = "pushrail_raft_term";
 /// The number of leader changes that this node has seen.
 pub const RAFT_LEADER_CHANGES_TOTAL: &str = "pushrail_raft_leader_changes_total";
-/// Entries known to be committed that this node has not applied.
+/// Entries that the leader has committed and this node has not applied.
 pub const RAFT_APPLIED_LAG_ENTRIES: &str = "pushrail_raft_applied_lag_entries";
 /// The size of the log on disk.
 pub const RAFT_LOG_BYTES: &str = "pushrail_raft_log_bytes";
@@ -65,3 +65,19 @@ pub const DISK_RESERVE_REACHED: &str = "pushrail_disk_reserve_reached";
 pub const STATE_MISMATCH: &str = "pushrail_state_mismatch";
 /// When this node's state last agreed with that of a majority.
 pub const STATE_VERIFIED_TIMESTAMP_SECONDS: &str = "pushrail_state_verified_timestamp_seconds";
+/// 1 while this node has a fault, else 0, by `cause`: `sync_stalled`, `apply_stalled`, `lagging`, `outbound_network`.
+pub const NODE_FAULT: &str = "pushrail_node_fault";
+/// 1 while this node has given up its work because of a fault, else 0, by `cause`.
+pub const NODE_WITHDRAWN: &str = "pushrail_node_withdrawn";
+/// The longest sync of the log in the last few seconds, including one that has not finished.
+pub const RAFT_SYNC_DELAY_SECONDS: &str = "pushrail_raft_sync_delay_seconds";
+/// How long after the leader has committed an entry this node applies it, at most, in the last few seconds.
+pub const RAFT_APPLIED_LAG_SECONDS: &str = "pushrail_raft_applied_lag_seconds";
+/// 1 while another member does not respond to this node, else 0, by `peer`.
+pub const PEER_UNREACHABLE: &str = "pushrail_peer_unreachable";
+/// The round-trip time to another member, by `peer`. It is 0 while the member does not respond.
+pub const PEER_ROUND_TRIP_SECONDS: &str = "pushrail_peer_round_trip_seconds";
+/// The number of members in the cluster.
+pub const MEMBERS: &str = "pushrail_members";
+/// The number of members that respond to this node, including itself.
+pub const MEMBERS_LIVE: &str = "pushrail_members_live";

@@ -221,18 +221,14 @@ impl RaftMonitor {
 
     fn record_metrics(&self, core: &RaftMetrics<TypeConfig>) {
         let applied = self.state.applied_index();
-        let committed = core.local_committed.map_or(0, |id| id.index);
         set_gauge(
             metrics::RAFT_IS_LEADER,
             u64::from(core.state == ServerState::Leader),
         );
         set_gauge(metrics::RAFT_TERM, core.current_term);
-        set_gauge(
-            metrics::RAFT_APPLIED_LAG_ENTRIES,
-            committed.saturating_sub(applied.0),
-        );
-        set_gauge(metrics::RAFT_LOG_BYTES, self.log.size_bytes());
-        set_gauge(metrics::RAFT_LOG_ENTRIES, self.log.entry_count());
+        let (log_bytes, log_entries) = self.log.size();
+        set_gauge(metrics::RAFT_LOG_BYTES, log_bytes);
+        set_gauge(metrics::RAFT_LOG_ENTRIES, log_entries);
         let snapshot = core.snapshot.map_or(0, |id| id.index);
         set_gauge(metrics::RAFT_SNAPSHOT_INDEX, snapshot);
         let remaining = self.lease.view(applied, self.state.generation()).remaining();

@@ -50,9 +50,13 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The delay before retrying a stream that failed to open. It is short, because a returning node may be needed for a
 /// majority.
 const REOPEN_DELAY: Duration = Duration::from_millis(200);
-/// How long the oldest pending request may wait for a response. It is long enough for a live peer whose disk has
-/// stalled.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
+/// How long the oldest pending request may wait for a response. It is long enough for several syncs of a
+/// slow disk. A dead connection fails sooner, when it misses its keepalive.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a heartbeat waits for its response before the next one is sent.
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The timeout for a pre-vote request, which needs no sync.
+const PRE_VOTE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often the response timeout is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// The timeout for a leadership transfer request.
@@ -295,7 +299,10 @@ impl NetStreamAppend<TypeConfig> for PeerConnection {
                         return None;
                     }
                     let request = input.next().await?;
-                    let appended = peer.send_heartbeat(&request).await;
+                    let appended = timeout(HEARTBEAT_TIMEOUT, peer.send_heartbeat(&request)).await;
+                    let appended = appended.unwrap_or_else(|_| {
+                        Err(peer.timeout_error(RPCTypes::AppendEntries, HEARTBEAT_TIMEOUT))
+                    });
                     let keep_going = matches!(appended, Ok(Ok(_)));
                     Some((appended, (peer, input, keep_going)))
                 });
@@ -328,7 +335,7 @@ impl NetVote<TypeConfig> for PeerConnection {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         self.check_may_campaign()?;
-        let time = option.soft_ttl();
+        let time = option.soft_ttl().max(RESPONSE_TIMEOUT);
         let message = calls::vote_request_to_proto(&rpc);
         let call = |mut client: PeerClient<PeerChannel>, request| async move { client.vote(request).await };
         let response = self.call_unary(RPCTypes::Vote, time, message, call).await?;
@@ -341,7 +348,7 @@ impl NetVote<TypeConfig> for PeerConnection {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         self.check_may_campaign()?;
-        let time = option.soft_ttl();
+        let time = option.soft_ttl().max(PRE_VOTE_TIMEOUT);
         let message = calls::vote_request_to_proto(&rpc);
         let call =
             |mut client: PeerClient<PeerChannel>, request| async move { client.pre_vote(request).await };

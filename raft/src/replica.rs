@@ -407,12 +407,13 @@ impl Replica {
         self.parts.lease.set_drained(true);
     }
 
-    /// Returns this node to service.
+    /// Returns this node to service. A withdrawn node returns as soon as its fault has ended.
     pub fn resume(&self) {
+        self.parts.health.end_probation();
         self.parts.lease.set_drained(false);
     }
 
-    /// Whether this node is out of service.
+    /// Whether an operator has taken this node out of service.
     pub fn is_drained(&self) -> bool {
         self.parts.lease.local_status().drained
     }

@@ -1,10 +1,26 @@
-//! A Tokio runtime that can be dropped anywhere, including in async code.
+//! Keeps different kinds of work from blocking each other's threads.
 
+use std::cell::Cell;
 use std::io;
 
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 
-/// A runtime with its own threads. Dropping it cancels its tasks, and does not wait for them.
+thread_local! {
+    /// Whether this thread belongs to an `OwnedRuntime`.
+    static IS_DEDICATED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Runs a read that may wait for the disk. On the process's main runtime, another thread takes over this thread's
+/// tasks meanwhile. A hung disk would otherwise block all its threads, and with them the liveness probe.
+pub(crate) fn wait_for_disk<T>(read: impl FnOnce() -> T) -> T {
+    let is_multi_thread = |runtime: Handle| runtime.runtime_flavor() == RuntimeFlavor::MultiThread;
+    if !IS_DEDICATED.get() && Handle::try_current().is_ok_and(is_multi_thread) {
+        return tokio::task::block_in_place(read);
+    }
+    read()
+}
+
+/// A runtime with its own threads. It can be dropped in async code, which cancels its tasks without waiting for them.
 #[derive(Debug)]
 pub struct OwnedRuntime {
     handle: Handle,
@@ -18,6 +34,7 @@ impl OwnedRuntime {
         let runtime = builder
             .worker_threads(threads)
             .thread_name(name)
+            .on_thread_start(|| IS_DEDICATED.set(true))
             .enable_all()
             .build()?;
         Ok(Self {

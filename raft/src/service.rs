@@ -2,7 +2,7 @@
 //!
 //! It runs on the same runtime as the Raft core, so that a busy node is not mistaken for a dead one.
 
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,16 +14,18 @@ use pushrail_model::shard::ShardId;
 use pushrail_model::time::Span;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::error::ReadError;
+use crate::health::{HealthTable, probe};
 use crate::lease::leader_client;
 use crate::lease::leader_service::{FenceResult, LeaderError, LeaderService};
 use crate::log::divergence::DivergenceDetector;
+use crate::log::store::LogStore;
 use crate::membership::bootstrap::Bootstrapper;
 use crate::peer::calls;
 use crate::peer::connections::PeerRegistry;
@@ -36,17 +38,24 @@ use crate::snapshot::transfer::receive::SnapshotReceiver;
 use crate::state::machine::Raft;
 use crate::tasks::verifier::StateVerifier;
 use crate::tls::accept::PortTls;
+use crate::types::{LogId, Vote};
 use crate::wire::proto::peer_server::{Peer, PeerServer};
 use crate::wire::{self, WireError, proto};
 
 /// The maximum time that one call waits for a fence.
 const FENCE_WAIT_MAX: Duration = Duration::from_secs(30);
+/// How long a heartbeat waits for the Raft core before this node tries to acknowledge it without the core.
+const HEARTBEAT_WAIT: Duration = Duration::from_millis(50);
+/// A node whose sync has hung for this long no longer confirms the leader, because it helps to commit nothing.
+const SYNC_HANG: Duration = Duration::from_secs(10);
 
 /// The gRPC service that a node offers to its peers.
 #[derive(Clone)]
 pub(crate) struct PeerService {
     pub(crate) peers: Arc<PeerRegistry>,
     pub(crate) raft: Raft,
+    pub(crate) log: LogStore,
+    pub(crate) health: Arc<HealthTable>,
     pub(crate) history: DivergenceDetector,
     pub(crate) receiver: SnapshotReceiver,
     pub(crate) proposer: ProposerHandle,
@@ -96,7 +105,17 @@ impl PeerService {
             ));
         }
         let _passed = self.receiver.append_lock().read().await;
-        let response = self.raft.append_entries(request).await.map_err(stopped_status)?;
+        let vote = request.vote;
+        let mut appending = pin!(self.raft.append_entries(request));
+        let response = loop {
+            match timeout(HEARTBEAT_WAIT, &mut appending).await {
+                Ok(response) => break response.map_err(stopped_status)?,
+                Err(_) if self.can_confirm_leader(vote, previous) => {
+                    return Ok(calls::append_result_to_proto(&Ok(previous), sequence));
+                }
+                Err(_) => {}
+            }
+        };
         let result = response.into_stream_result(previous, previous);
         // A heartbeat refers to an entry that this node has acknowledged, so a conflict means that the data directory
         // is an outdated copy. The exception is a node that does not vote yet: its directory is new, so it is expected
@@ -109,6 +128,17 @@ impl PeerService {
         }
         Ok(calls::append_result_to_proto(&result, sequence))
     }
+
+    /// Whether a heartbeat can be acknowledged before the Raft core responds. The core first waits for all running
+    /// syncs, which would cost the leader its majority on slow disks.
+    ///
+    /// The acknowledgement claims only that this node has voted for no later leader, and still has the entry `previous`,
+    /// which it synced earlier. A vote is in the log before it is granted, so the log shows both.
+    fn can_confirm_leader(&self, vote: Vote, previous: Option<LogId>) -> bool {
+        self.log.vote() == Some(vote)
+            && self.log.last_log_id() >= previous
+            && self.log.stopwatches().running_for() < SYNC_HANG
+    }
 }
 
 #[tonic::async_trait]
@@ -120,9 +150,12 @@ impl Peer for PeerService {
 
     async fn introduce(
         &self,
-        _: Request<proto::IntroduceRequest>,
+        request: Request<proto::IntroduceRequest>,
     ) -> Result<Response<proto::Introduction>, Status> {
-        Ok(Response::new(self.bootstrapper.introduction()))
+        Ok(Response::new(proto::Introduction {
+            health: probe::handle_probe(&request, &self.peers, &self.health),
+            ..self.bootstrapper.introduction()
+        }))
     }
 
     async fn found(
@@ -356,7 +389,7 @@ impl Peer for PeerService {
         Ok(Response::new(proto::AwaitFenceResponse {
             silent_owner: match fenced {
                 FenceResult::Confirmed => None,
-                FenceResult::SilentOwner(owner) => Some(owner.0),
+                FenceResult::Late(node) => Some(node.0),
             },
         }))
     }

@@ -18,13 +18,16 @@ use tokio_util::task::TaskTracker;
 use crate::config::{self, ReplicaConfig};
 use crate::directory::stores::{self, NodeStores};
 use crate::error::{FatalError, RECOVERY_ADVICE, StartError};
+use crate::health::HealthTable;
+use crate::health::monitor::HealthMonitor;
 use crate::hints::HintSender;
-use crate::leadership::drain;
+use crate::leadership::candidacy;
 use crate::leadership::handover::LeadershipTransfer;
+use crate::lease::LeaseTracker;
 use crate::lease::leader_client::LeaderClient;
 use crate::lease::leader_service::LeaderService;
+use crate::lease::renewal::LeaseRenewer;
 use crate::lease::table::LeaseTable;
-use crate::lease::{self, LeaseTracker};
 use crate::local::{DataDir, mark_outdated};
 use crate::log::divergence::DivergenceDetector;
 use crate::log::store::LogStore;
@@ -75,6 +78,7 @@ pub(crate) struct ReplicaComponents {
     pub(crate) peers: Arc<PeerRegistry>,
     pub(crate) lease_table: Arc<LeaseTable>,
     pub(crate) lease: Arc<LeaseTracker>,
+    pub(crate) health: Arc<HealthTable>,
     pub(crate) leader_client: Arc<LeaderClient>,
     pub(crate) bootstrapper: Arc<Bootstrapper>,
     pub(crate) batcher: BatcherHandle,
@@ -92,6 +96,7 @@ pub(crate) struct ReplicaComponents {
     tasks: TaskTracker,
     // The runtime is taken out of the `Option` at shutdown, because it must not be dropped in an async context.
     runtime: Mutex<Option<Runtime>>,
+    _health_runtime: OwnedRuntime,
 }
 
 impl ReplicaComponents {
@@ -120,6 +125,9 @@ impl ReplicaComponents {
                 address: config.peer_listen,
                 source,
             })?;
+        let health_runtime =
+            OwnedRuntime::new("health", 1).map_err(|error| StartError::Core(error.to_string()))?;
+        let health = Arc::new(HealthTable::default());
         let hints = HintSender::default();
         let opened = {
             let config = config.clone();
@@ -225,6 +233,8 @@ impl ReplicaComponents {
         let service = PeerService {
             peers: Arc::clone(&peers),
             raft: raft.clone(),
+            log: log.clone(),
+            health: Arc::clone(&health),
             history: DivergenceDetector::new(log.clone(), state.clone()),
             receiver: receiver.clone(),
             proposer,
@@ -309,8 +319,25 @@ impl ReplicaComponents {
         );
         let clocks = ClockMonitor::new(time, leadership_transfer, stop.clone());
         tasks.spawn_on(supervisor.supervise("the clock watcher", clocks.run()), &core);
-        let drain = drain::run_candidacy_loop(state.clone(), Arc::clone(&lease), stop.clone());
-        tasks.spawn_on(supervisor.supervise("the drain watcher", drain), &core);
+        let candidacy = candidacy::run_candidacy_loop(
+            raft.clone(),
+            log.clone(),
+            Arc::clone(&lease),
+            Arc::clone(&health),
+            stop.clone(),
+        );
+        tasks.spawn_on(supervisor.supervise("the candidacy watcher", candidacy), &core);
+        let health_monitor = HealthMonitor {
+            table: Arc::clone(&health),
+            peers: Arc::clone(&peers),
+            lease: Arc::clone(&lease),
+            syncs: Arc::clone(log.stopwatches()),
+            applies: Arc::clone(opened.state.apply_stopwatch()),
+            progress: state.watch_progress(),
+            core: raft.metrics(),
+        };
+        let monitoring = supervisor.supervise("the health monitor", health_monitor.run(stop.clone()));
+        tasks.spawn_on(monitoring, health_runtime.handle());
         let verifying = Arc::clone(&verifier).run(stop.clone());
         tasks.spawn_on(supervisor.supervise("the verifier", verifying), &core);
         let disk = disk::monitor_free_space(
@@ -320,15 +347,15 @@ impl ReplicaComponents {
             stop.clone(),
         );
         tasks.spawn_on(supervisor.supervise("the disk watcher", disk), &core);
-        let renewing = lease::run_renewal_loop(
-            Arc::clone(&leader_client),
-            Arc::clone(&lease),
-            state.clone(),
-            (boot, config.build.clone()),
-            Arc::clone(&clock),
-            leader_seen,
-            stop.clone(),
-        );
+        let renewer = LeaseRenewer {
+            client: Arc::clone(&leader_client),
+            tracker: Arc::clone(&lease),
+            state: state.clone(),
+            boot,
+            build: config.build.clone(),
+            clock: Arc::clone(&clock),
+        };
+        let renewing = renewer.run(leader_seen, stop.clone());
         tasks.spawn_on(supervisor.supervise("the lease client", renewing), &core);
         tracing::info!(node = %config.node, %boot, applied = %state.applied_index(), "the replica has started");
         Ok(Self {
@@ -340,6 +367,7 @@ impl ReplicaComponents {
             peers,
             lease_table,
             lease,
+            health,
             leader_client,
             bootstrapper,
             batcher,
@@ -353,6 +381,7 @@ impl ReplicaComponents {
             stop,
             tasks,
             runtime: Mutex::new(None),
+            _health_runtime: health_runtime,
         })
     }
 
@@ -384,8 +413,7 @@ impl ReplicaComponents {
     /// Returns the log's size in bytes and its number of entries.
     pub(crate) fn log_size(&self) -> (u64, u64) {
         let log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
-        log.as_ref()
-            .map_or((0, 0), |log| (log.size_bytes(), log.entry_count()))
+        log.as_ref().map_or((0, 0), LogStore::size)
     }
 }
 

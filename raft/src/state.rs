@@ -25,7 +25,9 @@ use tokio::sync::{Notify, watch};
 
 use crate::error::{FatalError, io_error};
 use crate::hints::HintSender;
+use crate::runtime::wait_for_disk;
 use crate::state::view::StateView;
+use crate::stopwatch::Stopwatch;
 use crate::supervisor::{catch_panic, report_first_failure};
 use crate::types::{LogId, StoredMembership};
 use crate::wire;
@@ -82,6 +84,7 @@ struct SharedState {
     to_verify: Mutex<Option<pushrail_rocks::StateView>>,
     verify: Notify,
     hints: HintSender,
+    apply_stopwatch: Arc<Stopwatch>,
 }
 
 impl StateHandle {
@@ -131,10 +134,16 @@ impl StateHandle {
                 to_verify: Mutex::default(),
                 verify: Notify::new(),
                 hints,
+                apply_stopwatch: Arc::default(),
             }),
         };
         state.remove_leftovers()?;
         Ok(state)
+    }
+
+    /// Returns the stopwatch that times each write of the applier.
+    pub(crate) fn apply_stopwatch(&self) -> &Arc<Stopwatch> {
+        &self.shared.apply_stopwatch
     }
 
     /// Returns a consistent view of everything applied so far.
@@ -343,11 +352,13 @@ struct FailStopView {
 
 impl StoreReader for FailStopView {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.state.fail_on_error(self.rows.get(table, key))
+        self.state
+            .fail_on_error(self.rows.get_with(table, key, |read| wait_for_disk(read)))
     }
 
     fn scan(&self, table: Table, range: KeyRange, request: &mut RowVisitor<'_>) -> Result<(), StoreError> {
-        self.state.fail_on_error(self.rows.scan(table, range, request))
+        self.state
+            .fail_on_error(wait_for_disk(|| self.rows.scan(table, range, request)))
     }
 
     fn scan_ranges(
@@ -357,7 +368,7 @@ impl StoreReader for FailStopView {
         request: &mut RowVisitor<'_>,
     ) -> Result<(), StoreError> {
         self.state
-            .fail_on_error(self.rows.scan_ranges(table, ranges, request))
+            .fail_on_error(wait_for_disk(|| self.rows.scan_ranges(table, ranges, request)))
     }
 }
 

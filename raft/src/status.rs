@@ -1,5 +1,7 @@
 //! Defines the status of a replica, and the leader's view of the other members.
 
+pub mod health;
+
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -132,11 +134,11 @@ pub struct MemberReport {
     pub format: u32,
     /// The pending work of the member's delivery loops.
     pub work: PendingWork,
-    /// Whether the member is about to stop or is drained, so that its shards should move.
+    /// Whether the member is about to stop, is drained or has withdrawn, so that its shards should move.
     pub leaving: bool,
     /// Whether the leaving member has recorded all its attempts.
     pub attempts_recorded: bool,
-    /// Whether the member holds no lease and must catch up before it gets one.
+    /// Whether the member must get no lease, because it has to catch up first or its disk is stalled.
     pub behind: bool,
     /// Whether the member is out of service until it is resumed or restarted.
     pub drained: bool,

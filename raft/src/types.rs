@@ -2,6 +2,8 @@
 //!
 //! A payload consists of bytes with a small header. It is stored and forwarded as received, and never re-encoded.
 
+mod core_runtime;
+
 use std::fmt;
 
 use bytes::Bytes;
@@ -21,6 +23,7 @@ openraft::declare_raft_types!(
         Node = NodeAddresses,
         Term = u64,
         LeaderId = LeaderId,
+        AsyncRuntime = core_runtime::CoreRuntime,
 );
 
 /// A leader's term and node ID.

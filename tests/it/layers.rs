@@ -96,9 +96,9 @@ fn crate_dependencies_follow_layer_order() {
 #[test]
 fn module_imports_follow_layer_order() {
     // The modules of each crate from the lowest layer to the highest, as in architecture.md.
-    let core = "text_file config telemetry metrics traces keyring issuer readiness convert transform shards delivery \
-                gauges operations upkeep notices sign_on auth admission grpc http probes console_backend \
-                certificates serve";
+    let core = "text_file config telemetry metrics traces keyring issuer readiness state_reader convert transform \
+                shards delivery gauges operations upkeep notices sign_on auth admission grpc http probes \
+                console_backend certificates serve";
     let server = "version backup relay sandbox commands";
 
     check_module_order("node/core/src/", core, &[]);
@@ -108,8 +108,9 @@ fn module_imports_follow_layer_order() {
 #[test]
 fn raft_modules_import_only_lower_layers() {
     // From the lowest layer to the highest, as in raft/README.md.
-    let order = "metrics runtime error supervisor hints types wire faulty time disk status tls port config log local \
-                 state snapshot peer propose lease leadership membership directory tasks observe service start replica";
+    let order = "metrics runtime stopwatch error supervisor hints types wire faulty time disk status tls port config \
+                 log local state snapshot peer propose lease health leadership membership directory tasks observe \
+                 service start replica";
     let exceptions = [
         // Detecting a diverged log requires the applied index.
         ("log/divergence.rs", "state"),

@@ -47,7 +47,16 @@ impl NodeReadiness {
     /// Returns the reason why clients should use other nodes, or `None` if they can use this one.
     pub(crate) fn unavailable_reason(&self) -> Option<String> {
         let stopping = self.stopping.load(Ordering::Acquire);
-        unavailable_reason(stopping, &self.replica.status()).or_else(|| self.drained_reason())
+        unavailable_reason(stopping, &self.replica.status())
+            .or_else(|| self.withdrawn_reason())
+            .or_else(|| self.drained_reason())
+    }
+
+    fn withdrawn_reason(&self) -> Option<String> {
+        let cause = self.replica.withdrawn()?.description();
+        Some(format!(
+            "the node has given up its work because {cause}; it returns by itself once it has recovered"
+        ))
     }
 
     /// If the node is drained, returns a message that says so. A drained node still serves calls, but load balancers
@@ -77,11 +86,15 @@ impl NodeReadiness {
     pub(crate) fn not_ready_reason(&self) -> Option<String> {
         let status = self.replica.status();
         let stopping = self.stopping.load(Ordering::Acquire);
-        let no_quorum = no_quorum_reason(stopping, &status, &self.replica.lease());
-        no_quorum.or_else(|| self.drained_reason()).or_else(|| {
-            let is_leaderless = status.leader.is_none();
-            is_leaderless.then(|| "there is no leader; an election is in progress".to_owned())
-        })
+        let no_quorum = || no_quorum_reason(stopping, &status, &self.replica.lease());
+        let reason = unavailable_reason(stopping, &status).or_else(|| self.withdrawn_reason());
+        reason
+            .or_else(no_quorum)
+            .or_else(|| self.drained_reason())
+            .or_else(|| {
+                let is_leaderless = status.leader.is_none();
+                is_leaderless.then(|| "there is no leader; an election is in progress".to_owned())
+            })
     }
 }
 

@@ -26,8 +26,10 @@ pub(crate) struct TransferCandidate {
     pub(crate) node: NodeId,
     /// Whether the member has reported recently.
     pub(crate) recently_seen: bool,
-    /// Whether the member is about to stop or is drained.
+    /// Whether the member is about to stop, is drained or has withdrawn.
     pub(crate) leaving: bool,
+    /// Whether an operator has drained the member.
+    pub(crate) drained: bool,
     /// The number of entries in the leader's log that the member has not stored.
     pub(crate) unwritten: u64,
     /// The number of committed entries that the member had not applied at its last report.
@@ -62,6 +64,7 @@ pub(crate) fn list_candidates(raft: &Raft, lease_table: &LeaseTable, now: Instan
                 recently_seen: record
                     .is_some_and(|record| now.saturating_duration_since(record.at) < REPORT_TIMEOUT),
                 leaving: record.is_some_and(|record| record.report.leaving),
+                drained: record.is_some_and(|record| record.report.drained),
                 unwritten: last.saturating_sub(matched.map_or(0, |id| id.index)),
                 unapplied: committed.saturating_sub(record.map_or(0, |record| record.report.applied.0)),
             }
@@ -97,6 +100,7 @@ mod tests {
             node: NodeId(node),
             recently_seen: true,
             leaving: false,
+            drained: false,
             unwritten,
             unapplied,
         }

@@ -1,7 +1,7 @@
 //! Transfers leadership when another node is better suited to lead. This happens if the leader's clock disagrees with
-//! the majority, or if the leader is drained. It also happens if the leader must apply a backlog before it can assign
-//! timestamps and another node has far less to apply. Finally, it happens if a member has lost its disk, because only a
-//! new leader replicates the log to that member again.
+//! the majority, or if the leader is drained or has withdrawn. It also happens if the leader must apply a backlog
+//! before it can assign timestamps and another node has far less to apply. Finally, it happens if a member has lost its
+//! disk, because only a new leader replicates the log to that member again.
 //!
 //! Once started, a transfer is never cancelled: the Raft core stops proposing, even if the clocks or the state recover.
 
@@ -34,7 +34,7 @@ pub(crate) struct LeadershipTransfer {
     time: Arc<LeaderClock>,
     clock: Arc<dyn Clock>,
     peers: Arc<PeerRegistry>,
-    // Used to check whether this node is drained.
+    // Used to check whether this node is out of service.
     lease: Arc<LeaseTracker>,
     // The term in which the transfer began, and when a candidate was last asked to take over.
     last_transfer: Option<(u64, Instant)>,
@@ -71,6 +71,11 @@ impl LeadershipTransfer {
         let voters = others.len() + 1;
         let lost_log = self.peers.nodes_with_lost_log();
         others.retain(|candidate| !lost_log.contains(&candidate.node));
+        let local = self.lease.local_status();
+        let out_of_service_reason = || match local.withdrawn {
+            Some(fault) => format!("this node has withdrawn because {}", fault.description()),
+            None => "this node is drained".to_owned(),
+        };
         let reason = match (&observation.agreement, last_transfer) {
             (
                 ClockAgreement::Skewed {
@@ -82,6 +87,16 @@ impl LeadershipTransfer {
                 observation.skew_message.clone().unwrap_or_default()
             }
             (_, Some(_)) => String::new(),
+            // Any working node leads better than a stalled one. If this node cannot send the successor its last
+            // entries, the others still elect a leader, because the transfer also ends this node's heartbeats.
+            (_, None) if local.declines_lease() => {
+                others.retain(|candidate| {
+                    candidate.recently_seen
+                        && (!candidate.leaving || candidate.drained)
+                        && !observation.skewed.contains_key(&candidate.node)
+                });
+                out_of_service_reason()
+            }
             // This leader cannot assign timestamps yet, so look for a successor with a smaller backlog. Skip candidates
             // with a wrong clock, which would only transfer leadership back.
             (_, None) if !self.time.is_started(observation.term) => {
@@ -94,11 +109,11 @@ impl LeadershipTransfer {
                     "this node must apply {unapplied} more log entries before it can assign timestamps to new writes"
                 )
             }
-            (_, None) if self.lease.local_status().drained => {
+            (_, None) if local.is_out_of_service() => {
                 others.retain(|candidate| {
                     candidate.is_up_to_date() && !observation.skewed.contains_key(&candidate.node)
                 });
-                "this node is drained".to_owned()
+                out_of_service_reason()
             }
             (_, None) => {
                 let needed = !lost_log.is_empty() && self.has_led_long_enough(observation.term);
@@ -165,6 +180,7 @@ mod tests {
             node: NodeId(2),
             recently_seen: true,
             leaving: false,
+            drained: false,
             unwritten: 0,
             unapplied,
         };

@@ -27,8 +27,8 @@ use crate::wire::{self, proto};
 
 /// The timeout for one request, in addition to any time that the request itself asks to wait.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The usual upper bound on the network delay of the leader's response.
-const ROUND_TRIP: Duration = Duration::from_millis(150);
+/// The longest supported round trip between members, with a margin.
+const ROUND_TRIP: Duration = Duration::from_millis(400);
 /// The delay between retries, which gives an election or a new leader time to make progress.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
@@ -154,7 +154,7 @@ impl LeaderClient {
                 }
                 let mut client = self.client(&leader)?;
                 // Ask the leader to stop waiting slightly before our deadline. Its response then arrives in time to
-                // tell us which shard owner has not confirmed the index.
+                // tell us which node has not confirmed the index.
                 let waits = remaining.saturating_sub(ROUND_TRIP);
                 let request = proto::AwaitFenceRequest {
                     shard: u32::from(shard.number()),
@@ -164,14 +164,14 @@ impl LeaderClient {
                 let request = self.peers.build_request(leader.node, request);
                 let response =
                     call_with_timeout(remaining + REQUEST_TIMEOUT, client.await_fence(request)).await?;
-                Ok(response.silent_owner.map_or(FenceResult::Confirmed, |owner| {
-                    FenceResult::SilentOwner(NodeId(owner))
-                }))
+                Ok(response
+                    .silent_owner
+                    .map_or(FenceResult::Confirmed, |owner| FenceResult::Late(NodeId(owner))))
             })
             .await?;
         match fenced {
             FenceResult::Confirmed => Ok(()),
-            FenceResult::SilentOwner(owner) => Err(ReadError::Fence {
+            FenceResult::Late(owner) => Err(ReadError::Fence {
                 owner,
                 requested: index,
             }),

@@ -13,7 +13,7 @@ use openraft::errors::{LinearizableReadError, RaftError};
 use pushrail_machine::query;
 use pushrail_model::ids::{LogIndex, NodeId};
 use pushrail_model::member::DesiredMember;
-use pushrail_model::shard::{Ownership, ShardId};
+use pushrail_model::shard::ShardId;
 use pushrail_model::time::Timestamp;
 use tokio::time::{timeout, timeout_at};
 
@@ -82,8 +82,8 @@ impl LeaderError {
 pub(crate) enum FenceResult {
     /// The fence is in place: no attempt can start any more on a state older than the requested index.
     Confirmed,
-    /// This owner did not report the fence in time.
-    SilentOwner(NodeId),
+    /// This node did not report the fence in time.
+    Late(NodeId),
 }
 
 impl LeaderService {
@@ -269,17 +269,17 @@ impl LeaderService {
         self.confirm_leadership().await?;
         self.state.await_applied(index, within).await?;
         let mut changes = self.lease_table.subscribe();
-        let Some(first) = self.owner(shard)? else {
+        let Some(owner) = self.owner(shard)? else {
             return Ok(FenceResult::Confirmed);
         };
         loop {
             // Check every lease holder, not only the current owner. If a previous owner's lease was renewed while its
             // shards were being reassigned, that node still believes that it owns them.
-            if !self.may_start_before(index, first.owner).await? {
+            let Some(late) = self.find_late_node(index, owner).await? else {
                 return Ok(FenceResult::Confirmed);
-            }
+            };
             if tokio::time::Instant::now() >= deadline {
-                return Ok(FenceResult::SilentOwner(first.owner));
+                return Ok(FenceResult::Late(late));
             }
             // Wake up periodically as well as on changes, because a lease expires without any notification. The result
             // is ignored, because the loop checks again in any case.
@@ -288,17 +288,17 @@ impl LeaderService {
         }
     }
 
-    /// Whether the owner or any other lease holder may still start an attempt on a state older than `index`.
-    async fn may_start_before(&self, index: LogIndex, owner: NodeId) -> Result<bool, LeaderError> {
+    /// Returns a node, the owner or any other lease holder, that may still start an attempt on a state older than `index`.
+    async fn find_late_node(&self, index: LogIndex, owner: NodeId) -> Result<Option<NodeId>, LeaderError> {
         let mut nodes: BTreeSet<NodeId> = self.lease_table.members().into_keys().collect();
         nodes.insert(owner);
         for node in nodes {
             let fenced = self.lease_table.fence(node).is_some_and(|fence| fence >= index);
             if !fenced && !self.holds_no_lease(node).await? {
-                return Ok(true);
+                return Ok(Some(node));
             }
         }
-        Ok(false)
+        Ok(None)
     }
 
     /// Whether `node` definitely holds no lease, and so cannot start attempts. This needs a majority to confirm this
@@ -314,12 +314,9 @@ impl LeaderService {
         Ok(leader_term == Some(term))
     }
 
-    fn owner(&self, shard: ShardId) -> Result<Option<ShardOwner>, LeaderError> {
+    fn owner(&self, shard: ShardId) -> Result<Option<NodeId>, LeaderError> {
         let ownership = query::assignment::for_shard(&self.state.view(), shard).map_err(state_read_error)?;
-        Ok(ownership.map(|Ownership { owner, epoch, .. }| ShardOwner {
-            owner,
-            epoch: epoch.0,
-        }))
+        Ok(ownership.map(|ownership| ownership.owner))
     }
 
     /// Returns the leader's view of all members.
@@ -373,13 +370,6 @@ impl LeaderService {
             clock_skew: clocks.and_then(|clocks| clocks.skew_message),
         })
     }
-}
-
-/// A shard's owner and epoch. A pending request to move the shard does not change them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct ShardOwner {
-    owner: NodeId,
-    epoch: u64,
 }
 
 fn age(now: Instant, earlier: Instant) -> Duration {

@@ -9,7 +9,7 @@ use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use openraft::storage::IOFlushed;
 use raft_log::RaftLog;
@@ -22,6 +22,7 @@ use crate::log::record::LogTypes;
 use crate::log::seal::LogChecksummer;
 use crate::log::watermark::Watermark;
 use crate::metrics::RAFT_FSYNC_DURATION_SECONDS;
+use crate::stopwatch::Stopwatch;
 use crate::supervisor::report_first_failure;
 use crate::types::{LogId, TypeConfig, Vote};
 
@@ -36,7 +37,7 @@ pub(crate) enum FlushWaiter {
     Vote(Vote, oneshot::Sender<io::Result<()>>),
     /// A caller waiting for everything written so far to be synced.
     All(oneshot::Sender<io::Result<()>>),
-    /// No caller is waiting, but `raft-log` needs a flush to remove purged files.
+    /// No caller is waiting. The flush makes `raft-log` remove purged files, or tests an idle disk.
     Detached,
 }
 
@@ -50,8 +51,29 @@ pub(crate) enum FlushTask {
     Stop,
 }
 
+/// Times the log's disk operations.
+#[derive(Debug, Default)]
+pub(crate) struct SyncStopwatches {
+    flush: Stopwatch,
+    /// Times the work of the log's background thread, including its wait for the log's lock.
+    pub(super) background: Stopwatch,
+}
+
+impl SyncStopwatches {
+    /// Returns the age of the oldest unfinished operation.
+    pub(crate) fn running_for(&self) -> Duration {
+        self.flush.running_for().max(self.background.running_for())
+    }
+
+    /// Returns the duration of the longest operation since the last call, including unfinished ones.
+    pub(crate) fn take_longest(&self) -> Duration {
+        self.flush.take_longest().max(self.background.take_longest())
+    }
+}
+
 /// The group commit state: the waiting callers and the metadata that each flush updates.
 pub(crate) struct GroupCommit {
+    pub(super) stopwatches: Arc<SyncStopwatches>,
     pending: Mutex<PendingFlush>,
     sealer: Mutex<LogChecksummer>,
     // The end offset of the log, including data that is still in memory.
@@ -73,6 +95,7 @@ struct PendingFlush {
     unwritten: bool,
     /// The end offset of the log when the watermark was last synced.
     marked_end: u64,
+    last_completed: Option<Instant>,
     failed: Option<String>,
 }
 
@@ -86,6 +109,7 @@ impl GroupCommit {
         hook: Option<FlushHook>,
     ) -> Self {
         Self {
+            stopwatches: Arc::default(),
             pending: Mutex::default(),
             sealer: Mutex::new(sealer),
             end: AtomicU64::new(end),
@@ -129,6 +153,12 @@ impl GroupCommit {
             Some(reason) => Err(io::Error::other(reason.clone())),
             None => Ok(()),
         }
+    }
+
+    /// Whether no flush is running, and none has completed within `period`.
+    pub(crate) fn is_idle_for(&self, period: Duration) -> bool {
+        let pending = self.lock();
+        !pending.in_progress && pending.last_completed.is_none_or(|at| at.elapsed() >= period)
     }
 
     /// Syncs everything appended to `log`, now or with the next flush, and then notifies `waiter`.
@@ -208,6 +238,7 @@ impl GroupCommit {
         log: &mut RaftLog<LogTypes>,
         waiters: Vec<FlushWaiter>,
     ) -> io::Result<()> {
+        self.stopwatches.flush.start();
         let end = self.end.load(Ordering::Acquire);
         let flushing = InFlightFlush {
             group: Arc::clone(self),
@@ -225,16 +256,18 @@ impl GroupCommit {
 
     fn complete_flush(&self, batch: FlushBatch, result: io::Result<()>) {
         metrics::histogram!(RAFT_FSYNC_DURATION_SECONDS).record(batch.started_at.elapsed());
+        self.stopwatches.flush.stop();
         let run_hook = || self.hook.as_ref().map_or(Ok(()), |hook| hook());
         if let Err(error) = result
             .and_then(|()| run_hook())
-            .and_then(|()| self.advance_watermark(&batch))
+            .and_then(|()| self.stopwatches.flush.time(|| self.advance_watermark(&batch)))
         {
             self.fail(&error, batch.waiters);
             return;
         }
         notify_waiters(batch.waiters, None);
         let mut pending = self.lock();
+        pending.last_completed = Some(Instant::now());
         if batch.end >= pending.marked_end + self.chunk_bytes {
             pending.marked_end = batch.end;
             // The send fails only if the background thread has exited. That happens when the log closes, and the thread

@@ -19,7 +19,7 @@ use tokio::sync::{oneshot, watch};
 
 use crate::error::{FailureCause, FatalError};
 use crate::log::divergence;
-use crate::log::flush::{FlushTask, FlushWaiter, GroupCommit};
+use crate::log::flush::{FlushTask, FlushWaiter, GroupCommit, SyncStopwatches};
 use crate::log::record::{IdRecord, LogTypes, PayloadRecord, VoteRecord};
 use crate::types::{LogEntry, LogId, TypeConfig, Vote};
 
@@ -27,6 +27,8 @@ pub(crate) use crate::log::store::open::LogOptions;
 
 /// The number of padding records that `rotate` writes each time it locks the log, so that appends wait only briefly.
 const PADDING_RECORDS: usize = 256;
+/// A log that has been idle for this long is synced, so that a stalled disk is noticed before it is needed.
+const IDLE_SYNC_AFTER: Duration = Duration::from_secs(1);
 
 /// A handle to the open log. It is cheap to clone, and the files close when the last clone is dropped.
 #[derive(Clone)]
@@ -73,6 +75,8 @@ struct FlushThreadGuard {
 struct SharedLog {
     log: RwLock<RaftLog<LogTypes>>,
     group: Arc<GroupCommit>,
+    // The size in bytes and the number of entries when the log was last measured.
+    last_size: Mutex<(u64, u64)>,
 }
 
 impl LogStore {
@@ -81,16 +85,22 @@ impl LogStore {
         self.group_commit().watch_failure()
     }
 
-    /// Returns the log's size on disk.
-    pub(crate) fn size_bytes(&self) -> u64 {
-        self.read_lock().on_disk_size()
+    /// Returns the stopwatches of the log's disk operations.
+    pub(crate) fn stopwatches(&self) -> &Arc<SyncStopwatches> {
+        &self.group_commit().stopwatches
     }
 
-    /// Returns the number of entries.
-    pub(crate) fn entry_count(&self) -> u64 {
-        let log = self.read_lock();
-        let index = |id: Option<&IdRecord>| id.map_or(0, |id| id.0.index + 1);
-        index(log.log_state().last()) - index(log.log_state().purged())
+    /// Returns the log's size on disk and its number of entries. While the log is being written, this returns the
+    /// previous result, because the writer may be waiting for a stalled disk.
+    pub(crate) fn size(&self) -> (u64, u64) {
+        let shared = &self.owner.shared;
+        let mut size = shared.last_size.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Ok(log) = shared.log.try_read() {
+            let index = |id: Option<&IdRecord>| id.map_or(0, |id| id.0.index + 1);
+            let entries = index(log.log_state().last()) - index(log.log_state().purged());
+            *size = (log.on_disk_size(), entries);
+        }
+        *size
     }
 
     /// Returns the ID of the last entry.
@@ -302,11 +312,12 @@ impl SharedLog {
 
     /// Runs the log's background thread, which starts queued flushes and syncs the watermark.
     fn run_flush_thread(&self, tasks: &Receiver<FlushTask>, sync_every: Duration) {
+        let stopwatch = &self.group.stopwatches.background;
         let mut next_sync = Instant::now() + sync_every;
         loop {
             match tasks.recv_timeout(next_sync.saturating_duration_since(Instant::now())) {
                 Ok(FlushTask::Flush) => {
-                    if let Err(error) = self.group.flush_next(&mut self.write_lock()) {
+                    if let Err(error) = stopwatch.time(|| self.group.flush_next(&mut self.write_lock())) {
                         self.group.record_error(&error);
                     }
                 }
@@ -319,7 +330,8 @@ impl SharedLog {
             if next_sync <= Instant::now() {
                 // Skip the sync if the log has failed, because disk errors are never retried.
                 if self.group.check_not_failed().is_ok() {
-                    self.group.sync_watermark();
+                    stopwatch.time(|| self.sync_if_idle());
+                    stopwatch.time(|| self.group.sync_watermark());
                 }
                 next_sync = Instant::now() + sync_every;
             }
@@ -334,6 +346,14 @@ impl SharedLog {
             return;
         }
         self.group.sync_watermark();
+    }
+
+    fn sync_if_idle(&self) {
+        if self.group.is_idle_for(IDLE_SYNC_AFTER)
+            && let Err(error) = self.group.flush(&mut self.write_lock(), FlushWaiter::Detached)
+        {
+            self.group.record_error(&error);
+        }
     }
 }
 
@@ -358,6 +378,15 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        // A vote is saved a second time when its candidate has won. That promises nothing new, so it is synced with the
+        // leader's first entry. Waiting here would keep a new leader on a slow disk from sending heartbeats.
+        if vote.committed && self.vote().is_some_and(|saved| saved.leader_id == vote.leader_id) {
+            return self.with_write_lock(|log| {
+                let written = log.save_vote(VoteRecord(*vote))?;
+                self.group_commit().set_end_offset(end_offset(&written));
+                self.group_commit().write(log)
+            });
+        }
         let (sender, flushed) = oneshot::channel();
         self.with_write_lock(|log| {
             let written = log.save_vote(VoteRecord(*vote))?;

@@ -64,6 +64,8 @@ pub(crate) struct Watermark {
     path: PathBuf,
     origin: u64,
     inner: Mutex<WatermarkState>,
+    /// The sequence number of the last synced slot. It has its own lock, so that a slow sync does not block appends.
+    synced: Mutex<u64>,
 }
 
 #[derive(Debug)]
@@ -74,8 +76,6 @@ struct WatermarkState {
     /// Incremented whenever the watermark is lowered for a truncation, so that a flush that began before the truncation
     /// cannot raise the watermark again.
     generation: u64,
-    /// The sequence number of the last synced slot.
-    synced: u64,
 }
 
 impl Watermark {
@@ -128,8 +128,8 @@ impl Watermark {
                 sequence: newest.sequence,
                 mark: newest.mark,
                 generation: 0,
-                synced: newest.sequence,
             }),
+            synced: Mutex::new(newest.sequence),
         })
     }
 
@@ -138,7 +138,8 @@ impl Watermark {
         let mut inner = self.lock();
         let mark = inner.mark;
         self.write(&mut inner, mark)?;
-        self.sync_locked(&mut inner)
+        drop(inner);
+        self.sync()
     }
 
     /// Returns the position up to which the log is known to be synced.
@@ -187,7 +188,8 @@ impl Watermark {
             ..inner.mark
         };
         self.write(&mut inner, mark)?;
-        self.sync_locked(&mut inner)
+        drop(inner);
+        self.sync()
     }
 
     /// Lowers the watermark to the entry `log` and syncs the file. Call this before truncating the entries after `log`.
@@ -199,18 +201,27 @@ impl Watermark {
         }
         let mark = SyncedPosition { log, ..inner.mark };
         self.write(&mut inner, mark)?;
-        self.sync_locked(&mut inner)
+        drop(inner);
+        self.sync()
     }
 
     /// Syncs the file if it was written since the last sync.
     pub(crate) fn sync(&self) -> Result<(), WatermarkError> {
-        self.sync_locked(&mut self.lock())
+        let mut synced = self.synced.lock().unwrap_or_else(PoisonError::into_inner);
+        let sequence = self.lock().sequence;
+        if *synced < sequence {
+            self.file
+                .sync_data()
+                .map_err(|source| self.io_error("sync", source))?;
+            *synced = sequence;
+        }
+        Ok(())
     }
 
     /// Returns the sequence number of the last synced slot.
     #[cfg(test)]
     pub(crate) fn synced_sequence(&self) -> u64 {
-        self.lock().synced
+        *self.synced.lock().unwrap()
     }
 
     fn write(&self, inner: &mut WatermarkState, mark: SyncedPosition) -> Result<(), WatermarkError> {
@@ -225,16 +236,6 @@ impl Watermark {
             .map_err(|source| self.io_error("write", source))?;
         inner.sequence = sequence;
         inner.mark = mark;
-        Ok(())
-    }
-
-    fn sync_locked(&self, inner: &mut WatermarkState) -> Result<(), WatermarkError> {
-        if inner.synced < inner.sequence {
-            self.file
-                .sync_data()
-                .map_err(|source| self.io_error("sync", source))?;
-            inner.synced = inner.sequence;
-        }
         Ok(())
     }
 

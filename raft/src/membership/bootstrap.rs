@@ -27,9 +27,9 @@ use crate::types::NodeAddresses;
 use crate::wire::{self, proto};
 
 /// The total time that members have to respond. It is long enough for nodes that have only just started.
-const TOTAL_TIMEOUT: Duration = Duration::from_millis(1_500);
+const TOTAL_TIMEOUT: Duration = Duration::from_millis(2_000);
 /// The timeout for one request.
-const REQUEST_TIMEOUT: Duration = Duration::from_millis(700);
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(1_400);
 /// The delay before a failed request is retried.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// After a node agrees to form a cluster, it refuses to form a different one for this long.
@@ -89,6 +89,8 @@ impl Bootstrapper {
                 .map(|(node, addresses)| wire::member_to_proto(node.0, addresses))
                 .collect(),
             format: format::NEWEST,
+            health: None,
+            cannot_vote: !self.peers.can_vote(),
         }
     }
 
@@ -315,7 +317,7 @@ impl Bootstrapper {
 
     async fn request_introduction(&self, node: NodeId, address: &str) -> Result<proto::Introduction, Status> {
         let mut client = self.peers.client(node, address, ConnectionPurpose::Batcher)?;
-        let call = client.introduce(self.peers.build_request(node, proto::IntroduceRequest {}));
+        let call = client.introduce(self.peers.build_request(node, proto::IntroduceRequest::default()));
         let found = call_with_timeout(call).await?;
         if found.node != node.0 || self.is_from_other_cluster(&found) {
             self.peers.mark_misdirected(node, ConnectionPurpose::Batcher);

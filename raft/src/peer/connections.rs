@@ -24,8 +24,8 @@ use crate::tls::connect::PeerConnector;
 use crate::tls::{LogRateLimiter, PeerTls};
 use crate::wire::proto::peer_client::PeerClient;
 
-/// The timeout for establishing a connection.
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
+/// The timeout for establishing a connection, which includes resolving the host name.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The keepalive interval and timeout. A peer that misses the timeout is considered down, even if TCP is still
 /// connected.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
@@ -42,6 +42,8 @@ pub(crate) enum ConnectionPurpose {
     Snapshot,
     /// Forwarded batches, lease requests and other calls.
     Batcher,
+    /// Health probes, whose connection runs on the health monitor's runtime.
+    Probe,
 }
 
 /// This node's connections to its peers, and what it knows about them.

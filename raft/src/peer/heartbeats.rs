@@ -3,6 +3,7 @@
 use openraft::errors::RPCError;
 use openraft::raft::AppendEntriesRequest;
 use tokio::sync::mpsc;
+use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
@@ -20,7 +21,7 @@ const QUEUE_CAPACITY: usize = 4;
 pub(super) struct HeartbeatStream {
     requests: mpsc::Sender<proto::AppendRequest>,
     responses: Streaming<proto::AppendResponse>,
-    next_sequence: u64,
+    last_sequence: u64,
 }
 
 impl PeerConnection {
@@ -33,20 +34,22 @@ impl PeerConnection {
             self.heartbeats = None;
             return Err(self.record_unreachable(Status::unavailable("cut off")));
         }
-        let mut heartbeats = match self.heartbeats.take() {
-            Some(open) => open,
-            None => self.open_heartbeat_stream().await?,
-        };
-        let sequence = heartbeats.next_sequence;
-        heartbeats.next_sequence += 1;
+        let sequence = self.heartbeats.as_ref().map_or(1, |open| open.last_sequence + 1);
         let mut message = calls::append_request_to_proto(request, sequence);
         message.previous_sum = divergence::payload_checksum_at(&self.log, request.prev_log_id);
-        if heartbeats.requests.try_send(message).is_err() {
-            return Err(self.record_unreachable(Status::unavailable(
-                "the heartbeat stream to the peer is full or closed",
-            )));
-        }
-        // Store the stream before waiting, so that the next heartbeat can reuse it if the Raft core cancels this one.
+        let heartbeats = match self.heartbeats.take() {
+            None => self.open_heartbeat_stream(message).await?,
+            Some(mut open) => {
+                open.requests.try_send(message).map_err(|_| {
+                    self.record_unreachable(Status::unavailable(
+                        "the heartbeat stream to the peer is full or closed",
+                    ))
+                })?;
+                open.last_sequence = sequence;
+                open
+            }
+        };
+        // Store the stream before waiting, so that the next heartbeat can reuse it if this one times out.
         let heartbeats = self.heartbeats.insert(heartbeats);
         let received = loop {
             match heartbeats.responses.message().await {
@@ -70,12 +73,16 @@ impl PeerConnection {
         append_responses::handle_heartbeat_response(&self.peers, self.target, response)
     }
 
-    async fn open_heartbeat_stream(&self) -> Result<HeartbeatStream, RPCError<TypeConfig>> {
+    /// Opens the stream and sends `first` with it, which saves a new leader one round trip.
+    async fn open_heartbeat_stream(
+        &self,
+        first: proto::AppendRequest,
+    ) -> Result<HeartbeatStream, RPCError<TypeConfig>> {
         let mut client = self.client(self.purpose)?;
         let (requests, outbound) = mpsc::channel(QUEUE_CAPACITY);
-        let request = self
-            .peers
-            .build_request(self.target, ReceiverStream::new(outbound));
+        let last_sequence = first.sequence;
+        let outbound = tokio_stream::once(first).chain(ReceiverStream::new(outbound));
+        let request = self.peers.build_request(self.target, outbound);
         let responses = client.heartbeat(request).await;
         let responses = responses
             .map_err(|status| self.record_unreachable(status))?
@@ -83,7 +90,7 @@ impl PeerConnection {
         Ok(HeartbeatStream {
             requests,
             responses,
-            next_sequence: 1,
+            last_sequence,
         })
     }
 }

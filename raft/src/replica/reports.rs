@@ -1,11 +1,27 @@
-//! What a node reports to the leader with each lease request.
+//! What a node reports about itself to the leader and the other members.
 
 use pushrail_model::ids::LogIndex;
 
 use crate::replica::Replica;
+use crate::status::health::{ClusterHealth, Fault, OutboundStatus};
 use crate::status::{CertificateExpiry, PendingWork};
 
 impl Replica {
+    /// Returns the health of all members as this node sees it.
+    pub fn health(&self) -> ClusterHealth {
+        self.parts.health.cluster()
+    }
+
+    /// Returns the fault because of which this node has given up its work, if it has.
+    pub fn withdrawn(&self) -> Option<Fault> {
+        self.parts.lease.local_status().withdrawn
+    }
+
+    /// Reports whether this node can connect to destinations. If it cannot and the others can, it withdraws.
+    pub fn report_outbound(&self, outbound: OutboundStatus) {
+        self.parts.health.report_outbound(outbound);
+    }
+
     /// Reports that the delivery loops will start no more attempts on a state older than `index`. Until the first such
     /// report, callers that wait for this node's fence keep waiting.
     pub fn report_fence(&self, index: LogIndex) {

@@ -125,7 +125,9 @@ pub(crate) fn apply_group(state: &StateHandle, group: EntryGroup) -> Result<(), 
     let current = state.current_generation();
     let mut entries = group.into_iter().peekable();
     while entries.peek().is_some() {
-        apply_next(state, &current, &mut entries)?;
+        state
+            .apply_stopwatch()
+            .time(|| apply_next(state, &current, &mut entries))?;
     }
     Ok(())
 }

@@ -15,6 +15,7 @@ use crate::error::read_error;
 use crate::layout::{META, TableFamily, family_and_prefix};
 
 type Snapshot<'a> = rocksdb::Snapshot<'a>;
+type RowResult = Result<Option<Bytes>, StoreError>;
 
 self_cell!(
     struct Pinned {
@@ -55,6 +56,23 @@ impl StateView {
         self.get_cached(stored_key(META, key), |key| {
             self.get_from_db(TableFamily::Config, key, || "read a metadata row".to_owned())
         })
+    }
+
+    /// Reads a row like [`StoreReader::get`], but passes the read to `run` if it may have to wait for the disk.
+    pub fn get_with(
+        &self,
+        table: Table,
+        key: &[u8],
+        run: impl FnOnce(&dyn Fn() -> RowResult) -> RowResult,
+    ) -> RowResult {
+        let (column_family, first) = family_and_prefix(table);
+        let describe = || format!("read a row of {table:?}");
+        let read = |key: &[u8]| run(&|| self.get_from_db(column_family, key, describe));
+        if cache::is_cached_table(table) {
+            self.get_cached(stored_key(first, key), read)
+        } else {
+            read(&stored_key(first, key))
+        }
     }
 
     /// Returns RocksDB's sequence number for the view's commit.
@@ -105,13 +123,7 @@ impl std::fmt::Debug for StateView {
 
 impl StoreReader for StateView {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        let (column_family, first) = family_and_prefix(table);
-        let read = |key: &[u8]| self.get_from_db(column_family, key, || format!("read a row of {table:?}"));
-        if cache::is_cached_table(table) {
-            self.get_cached(stored_key(first, key), read)
-        } else {
-            read(&stored_key(first, key))
-        }
+        self.get_with(table, key, |read| read())
     }
 
     fn scan(&self, table: Table, range: KeyRange, visitor: &mut RowVisitor<'_>) -> Result<(), StoreError> {

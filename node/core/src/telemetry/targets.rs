@@ -20,7 +20,7 @@ const MOVED: &[(&str, &str)] = &[
     ("pushrail_raft::bootstrap", "pushrail_raft::membership::bootstrap"),
     ("pushrail_raft::clockwatch", "pushrail_raft::tasks::clock_monitor"),
     ("pushrail_raft::disk", "pushrail_raft::tasks::disk"),
-    ("pushrail_raft::drain", "pushrail_raft::leadership::drain"),
+    ("pushrail_raft::drain", "pushrail_raft::leadership::candidacy"),
     ("pushrail_raft::duplicates", "pushrail_raft::peer::duplicates"),
     ("pushrail_raft::eraser", "pushrail_raft::tasks::eraser"),
     ("pushrail_raft::forward", "pushrail_raft::propose::forward"),
@@ -47,6 +47,10 @@ const MOVED: &[(&str, &str)] = &[
         "pushrail_core::upkeep::auto_disable",
     ),
     // Paths in version 0.2.0.
+    (
+        "pushrail_raft::leadership::drain",
+        "pushrail_raft::leadership::candidacy",
+    ),
     ("pushrail_core::housekeeping", "pushrail_core::gauges"),
     (
         "pushrail_core::upkeep::disabled",

@@ -122,6 +122,7 @@ impl LogStore {
         let shared = Arc::new(SharedLog {
             log: RwLock::new(log),
             group: Arc::new(group),
+            last_size: Mutex::default(),
         });
         let for_thread = Arc::clone(&shared);
         let thread = std::thread::Builder::new()

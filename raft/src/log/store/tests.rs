@@ -415,7 +415,7 @@ async fn purge_persists_and_deletes_files() {
         append(&mut log, vec![entry(1, index, 10_000)]).await;
     }
     let files = disk.files().len();
-    let bytes = log.size_bytes();
+    let bytes = log.extent().bytes;
 
     log.purge(log_id_at(1, 29)).await.unwrap();
     append(&mut log, vec![entry(1, 40, 10)]).await;
@@ -423,7 +423,7 @@ async fn purge_persists_and_deletes_files() {
 
     assert!(disk.files().len() < files);
     let mut found = disk.open();
-    assert!(found.size_bytes() < bytes);
+    assert!(found.extent().bytes < bytes);
     assert_eq!(read_all_entries(&mut found).await.len(), 11);
     assert_eq!(
         found.get_log_state().await.unwrap().last_purged_log_id,

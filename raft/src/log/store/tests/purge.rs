@@ -103,7 +103,7 @@ async fn repeated_purges_leak_no_files_or_checksums() {
     wait_for_file_removal(&log);
 
     assert!(disk.files().len() < 6, "{:?}", disk.files());
-    assert!(log.size_bytes() < 6 * 70_000, "{}", log.size_bytes());
+    assert!(log.extent().bytes < 6 * 70_000, "{}", log.extent().bytes);
     drop(log);
     assert!(count_checksums(&disk) < 8, "{}", count_checksums(&disk));
     let mut found = disk.open();
