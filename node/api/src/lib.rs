@@ -15,6 +15,7 @@ pub mod event_lines;
 pub mod failure;
 pub mod http;
 pub mod json;
+pub mod member_health;
 pub mod openapi;
 pub mod origin;
 pub mod private;

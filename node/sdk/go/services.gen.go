@@ -828,7 +828,7 @@ func (s NodesService) Drain(ctx context.Context, request DrainNodeRequest) (*Dra
 }
 
 // Resume returns the node to service. It is assigned shards again, and can become the leader. Repeating the
-// call has no effect.
+// call has no effect. A node that has withdrawn because of a fault returns only if the fault has ended.
 func (s NodesService) Resume(ctx context.Context, request ResumeNodeRequest) (*ResumeNodeResponse, error) {
 	return invoke[ResumeNodeResponse](ctx, s.client, call{method: "POST", path: "/v1/nodes/{node}:resume"}, request)
 }

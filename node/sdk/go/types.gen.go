@@ -2601,14 +2601,16 @@ type Member struct {
 	// The newest data format that the member supports, as of its last report. 0 if it has not reported to the
 	// leader, or if there is no leader.
 	Format int64 `json:"format"`
+	// The member's own measurements, which are available even without a leader. Unset if the responding node has
+	// not heard from the member in the last few seconds, or if either runs a version older than 0.3.0.
+	Health *MemberHealth `json:"health"`
 	// Whether the member is joining the cluster. It becomes a voter once it has caught up.
 	Joining bool `json:"joining"`
 	// The number of committed log entries that the member has not applied yet.
 	LagEntries int64 `json:"lag_entries"`
 	// The time since the member last reported to the leader. Unset if it never has, or if there is no leader.
 	LastSeen *Duration `json:"last_seen"`
-	// Whether the member has reported to the leader recently enough that its lease is still valid. Unset if there
-	// is no leader.
+	// Whether the member is the leader.
 	Leader bool `json:"leader"`
 	// How much longer the member may start attempts without hearing from the leader. Unset if it has no lease.
 	LeaseRemaining *Duration `json:"lease_remaining"`
@@ -2668,6 +2670,24 @@ type MemberDigest struct {
 	Digest *string `json:"digest"`
 	// The member's ID.
 	Node int64 `json:"node"`
+}
+
+// What a member reports about itself. Each delay is the longest of the last few seconds, and includes
+// unfinished work.
+type MemberHealth struct {
+	// How long the member takes to apply one group of log entries.
+	ApplyDelay *Duration `json:"apply_delay"`
+	// What is wrong with the member now. A member keeps working despite a fault if the others are no better.
+	Fault NodeFault `json:"fault"`
+	// How long after the leader has committed an entry the member applies it.
+	Lag *Duration `json:"lag"`
+	// The member's connections to the other members, sorted by ID. A connection is listed once its state is known.
+	Links []PeerLink `json:"links"`
+	// How long a sync of the member's Raft log takes.
+	SyncDelay *Duration `json:"sync_delay"`
+	// The fault because of which the member has given up its shards and the leadership. It stays set for up to
+	// five minutes after the fault has ended. The member still votes.
+	Withdrawn NodeFault `json:"withdrawn"`
 }
 
 // NextStep has at most one field set.
@@ -2771,6 +2791,23 @@ type NextStepWaiting struct {
 	Event string `json:"event"`
 }
 
+// A reason why a running node cannot do its work.
+//
+// - `sync_stalled`: Syncs of the Raft log to the node's disk hang or take seconds.
+// - `apply_stalled`: Applying log entries to the state on the node's disk hangs or takes seconds.
+// - `lagging`: The node's state stays seconds behind the leader's log.
+// - `outbound_network`: Nearly all of the node's new connections to destinations fail, for several tenants and
+// hosts.
+type NodeFault string
+
+// The values of NodeFault.
+const (
+	NodeFaultSyncStalled     NodeFault = "sync_stalled"
+	NodeFaultApplyStalled    NodeFault = "apply_stalled"
+	NodeFaultLagging         NodeFault = "lagging"
+	NodeFaultOutboundNetwork NodeFault = "outbound_network"
+)
+
 // The sort order of a list.
 //
 // - `newest_first`: Newest first.
@@ -2828,6 +2865,14 @@ type PauseDestinationResponse struct {
 	Destination *Destination `json:"destination"`
 	// A consistency token. Pass it as `consistency.at_least` to read this change from any node.
 	Token string `json:"token"`
+}
+
+// A member's connection to another member.
+type PeerLink struct {
+	// The other member's ID.
+	Node int64 `json:"node"`
+	// The round-trip time. Unset if the other member has not responded for a few seconds.
+	RoundTrip *Duration `json:"round_trip"`
 }
 
 // A description of the portal's logo.
@@ -3318,6 +3363,8 @@ type ResumeNodeRequest struct {
 type ResumeNodeResponse struct {
 	// The node's ID.
 	Node int64 `json:"node"`
+	// If a fault still keeps the node out of service, a description of that fault. Otherwise empty.
+	WithdrawnReason string `json:"withdrawn_reason"`
 }
 
 // How long a tenant's data is kept. When you create a tenant, unset fields get their defaults.

@@ -1,6 +1,7 @@
 //! The `pushrail.v1.Cluster` service, which forms the cluster, changes its members and reports its status.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use pushrail_api::v1::cluster_server;
 use pushrail_api::v1::{
@@ -25,14 +26,19 @@ use tonic::{Request, Response, Status};
 
 use crate::convert;
 use crate::grpc::cluster::member_fields::{validate_initial_members, validate_member};
+use crate::grpc::cluster::member_health::{fault_to_proto, health_to_proto};
 use crate::grpc::rpc::{RpcResult, read_response, write_response};
 use crate::grpc::{address_check, caller, format, membership, service};
 use crate::operations::error::{ApiError, read_back_error};
 use crate::operations::status;
 
 pub(crate) mod member_fields;
+mod member_health;
 
 pub(super) use member_fields::MEMBERS_MAX;
+
+/// How long a node with a stalled disk tries to report the status. This leaves time for a call to the leader.
+const STALLED_STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 service!(
     /// Forms and manages the cluster.
@@ -46,7 +52,11 @@ impl cluster_server::Cluster for ClusterService {
     }
 
     async fn status(&self, _: Request<ClusterStatusRequest>) -> RpcResult<ClusterStatusResponse> {
-        read_response(self.cluster_status().await)
+        read_response(tokio::select! {
+            biased;
+            status = self.cluster_status() => status,
+            error = self.wait_for_stalled_disk() => Err(error),
+        })
     }
 
     async fn raise_format(&self, _: Request<RaiseFormatRequest>) -> RpcResult<RaiseFormatResponse> {
@@ -131,6 +141,21 @@ impl ClusterService {
         })
     }
 
+    /// Returns an error once this node's disk has stalled, so that the caller learns the cause and tries another node.
+    async fn wait_for_stalled_disk(&self) -> ApiError {
+        let replica = self.operations.replica();
+        loop {
+            tokio::time::sleep(STALLED_STATUS_TIMEOUT).await;
+            if fault_to_proto(replica.health().local.fault).is_disk() {
+                let reason = format!(
+                    "node {} cannot read its state, because its disk has stalled",
+                    replica.node()
+                );
+                return ApiError::Behind { reason };
+            }
+        }
+    }
+
     async fn cluster_status(&self) -> Result<ClusterStatusResponse, ApiError> {
         let replica = self.operations.replica();
         let local_status = replica.status();
@@ -209,8 +234,11 @@ impl ClusterService {
             // There is no leader to ask, so report the members as this node knows them.
             None => response.members = members_without_leader(&local_status, &shards),
         }
+        let mut health = replica.health();
+        health.peers.insert(local_status.node, health.local);
         for member in &mut response.members {
-            let node = member.addresses.as_ref().map_or(0, |addresses| addresses.node);
+            let node = member.node_id();
+            member.health = health.peers.get(&NodeId(node)).map(health_to_proto);
             member.removing = desired_members
                 .get(&NodeId(node))
                 .is_some_and(DesiredMember::is_retired);

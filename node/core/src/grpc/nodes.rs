@@ -4,9 +4,11 @@
 use pushrail_api::v1::nodes_server;
 use pushrail_api::v1::{DrainNodeRequest, DrainNodeResponse, ResumeNodeRequest, ResumeNodeResponse};
 use pushrail_machine::query::assignment;
+use pushrail_model::ids::NodeId;
 use pushrail_raft::config::LEASE_DURATION;
 use pushrail_raft::error::IneligibleMember;
 use pushrail_raft::state::view::Freshness;
+use pushrail_raft::status::health::{ClusterHealth, Fault};
 use pushrail_raft::status::{MemberStatus, RaftRole};
 use tonic::{Request, Response};
 use tracing::info;
@@ -31,12 +33,16 @@ impl nodes_server::Nodes for NodesService {
         self.check_node(request.get_ref().node)
             .map_err(status::from_write_error)?;
         let replica = self.operations.replica();
-        if replica.is_drained() {
+        if replica.is_drained() || replica.withdrawn().is_some() {
             info!("node resumed");
             replica.resume();
         }
-        let node = replica.node().0;
-        Ok(Response::new(ResumeNodeResponse { node }))
+        let health = replica.health().local;
+        let fault = health.withdrawn.and(health.fault);
+        Ok(Response::new(ResumeNodeResponse {
+            node: replica.node().0,
+            withdrawn_reason: fault.map(Fault::description).unwrap_or_default().to_owned(),
+        }))
     }
 }
 
@@ -59,10 +65,14 @@ impl NodesService {
         if !replica.status().initialised {
             return Err(ApiError::NotFormed);
         }
-        if !replica.is_drained() {
+        if replica.withdrawn().is_some() {
+            // The others have already taken over, and a stalled node may not even know their leader.
+            replica.drain();
+        } else if !replica.is_drained() {
             let members = replica.cluster_status().await?.members;
             let others = members.iter().filter(|member| member.node != replica.node());
-            let blockers: Vec<Option<IneligibleMember>> = others.map(takeover_blocker).collect();
+            let health = replica.health();
+            let blockers: Vec<_> = others.map(|member| takeover_blocker(member, &health)).collect();
             if blockers.iter().all(Option::is_some) {
                 return Err(ApiError::LastInService(blockers.into_iter().flatten().collect()));
             }
@@ -76,6 +86,14 @@ impl NodesService {
     async fn drain_progress(&self) -> Result<DrainNodeResponse, ApiError> {
         let replica = self.operations.replica();
         let node = replica.node();
+        // A stalled node cannot see in its own state that its shards have moved. Without a lease, it has lost them.
+        if replica.withdrawn().is_some_and(Fault::delays_state) && !replica.lease().is_held() {
+            return Ok(DrainNodeResponse {
+                node: node.0,
+                done: true,
+                ..DrainNodeResponse::default()
+            });
+        }
         let owned = replica.read(Freshness::Local, move |view| {
             let rows = assignment::list_all(view)?
                 .into_iter()
@@ -119,7 +137,36 @@ fn format_shard_count(count: usize) -> String {
 }
 
 /// Returns why a member cannot take over this node's work, or `None` if it can.
-fn takeover_blocker(member: &MemberStatus) -> Option<IneligibleMember> {
+fn takeover_blocker(member: &MemberStatus, health: &ClusterHealth) -> Option<IneligibleMember> {
+    Some(IneligibleMember {
+        node: member.node,
+        address: member.addresses.peer.clone(),
+        reason: health_blocker(member.node, health).or_else(|| report_blocker(member))?,
+    })
+}
+
+/// Returns the fault or the broken links that keep `node` from taking over.
+fn health_blocker(node: NodeId, health: &ClusterHealth) -> Option<String> {
+    let peer = health.peers.get(&node)?;
+    // A node that has a fault itself may hand over to one that keeps working despite a fault.
+    let fault = peer.fault.filter(|_| health.local.fault.is_none());
+    if let Some(fault) = peer.withdrawn.or(fault) {
+        return Some(format!("cannot take over, because {}", fault.description()));
+    }
+    // Only links to healthy nodes count, because the network is not to blame if a dead or stalled node is silent.
+    let is_healthy = |other: &NodeId| {
+        let responds = health.local.links.get(other).is_some_and(Option::is_some);
+        responds && health.peers.get(other).is_none_or(|other| other.fault.is_none())
+    };
+    let links = peer.links.iter().filter(|(other, _)| is_healthy(other));
+    let (working, broken): (Vec<_>, Vec<_>) = links.partition(|(_, round_trip)| round_trip.is_some());
+    let (other, _) = broken.first()?;
+    let has_majority = (working.len() + 1) * 2 > health.local.links.len() + 1;
+    (!has_majority).then(|| format!("cannot reach node {other}: fix the network between them"))
+}
+
+/// Returns what in a member's last report to the leader keeps it from taking over.
+fn report_blocker(member: &MemberStatus) -> Option<String> {
     let reason = match &member.report {
         Some((report, ago)) if *ago < LEASE_DURATION => {
             if report.drained {
@@ -134,9 +181,5 @@ fn takeover_blocker(member: &MemberStatus) -> Option<IneligibleMember> {
         }
         Some(_) | None => "is not responding: start it",
     };
-    Some(IneligibleMember {
-        node: member.node,
-        address: member.addresses.peer.clone(),
-        reason: reason.to_owned(),
-    })
+    Some(reason.to_owned())
 }

@@ -1752,6 +1752,17 @@ class NextStepWithWaiting(TypedDict):
     waiting: NextStepWaiting | None
 
 
+NodeFault: TypeAlias = Literal["sync_stalled", "apply_stalled", "lagging", "outbound_network"]
+"""
+A reason why a running node cannot do its work.
+
+- `sync_stalled`: Syncs of the Raft log to the node's disk hang or take seconds.
+- `apply_stalled`: Applying log entries to the state on the node's disk hangs or takes seconds.
+- `lagging`: The node's state stays seconds behind the leader's log.
+- `outbound_network`: Nearly all of the node's new connections to destinations fail, for several tenants and hosts.
+"""
+
+
 Order: TypeAlias = Literal["newest_first", "oldest_first"]
 """
 The sort order of a list.
@@ -1803,6 +1814,21 @@ class PauseDestinationRequest(TypedDict):
     request_id: NotRequired[str]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
+    """
+
+
+class PeerLink(TypedDict):
+    """
+    A member's connection to another member.
+    """
+
+    node: int
+    """
+    The other member's ID.
+    """
+    round_trip: str | None
+    """
+    The round-trip time. Unset if the other member has not responded for a few seconds.
     """
 
 
@@ -2365,6 +2391,10 @@ class ResumeNodeResponse(TypedDict):
     node: int
     """
     The node's ID.
+    """
+    withdrawn_reason: str
+    """
+    If a fault still keeps the node out of service, a description of that fault. Otherwise empty.
     """
 
 
@@ -5366,110 +5396,34 @@ class ListTenantsResponse(TypedDict):
     """
 
 
-class Member(TypedDict):
+class MemberHealth(TypedDict):
     """
-    The status of a member.
+    What a member reports about itself. Each delay is the longest of the last few seconds, and includes unfinished work.
     """
 
-    addresses: MemberAddresses | None
+    apply_delay: str | None
     """
-    The member's ID and addresses.
+    How long the member takes to apply one group of log entries.
     """
-    api_certificate_expires: str | None
+    fault: NodeFault | None
     """
-    When the certificate of the member's gRPC and HTTP ports expires. Unset if these ports do not use TLS, or if the member has not reported to the leader. The responding node always knows its own certificates.
+    What is wrong with the member now. A member keeps working despite a fault if the others are no better.
     """
-    applied_index: int
+    lag: str | None
     """
-    The index of the last log entry that the member has applied, as of its last report.
+    How long after the leader has committed an entry the member applies it.
     """
-    clock_ahead: str | None
+    links: list[PeerLink]
     """
-    How far the member's wall clock is ahead of the median of a majority's clocks. Negative if it is behind. Unset if the member has not reported to the leader, or if there is no leader.
+    The member's connections to the other members, sorted by ID. A connection is listed once its state is known.
     """
-    commit: str
+    sync_delay: str | None
     """
-    The abbreviated Git commit from which the member's binary was built, or `unknown` if it was built outside a Git checkout. Empty if `version` is empty.
+    How long a sync of the member's Raft log takes.
     """
-    copying: Copying | None
+    withdrawn: NodeFault | None
     """
-    The snapshot that the leader is sending to the member, because the member needs entries that are no longer in the log. Unset if there is none.
-    """
-    deliveries_per_second: int | None
-    """
-    The member's successful deliveries per second, averaged over the last few seconds. Unset if the member has not reported to the leader, or if the member or the leader runs a version that does not report this rate.
-    """
-    disk_free_bytes: int | None
-    """
-    The free space on the disk of the member's data directory, as of its last report. Unset if unknown.
-    """
-    disk_reserve_bytes: int | None
-    """
-    The member's `disk.reserve` setting in bytes. Unset if unknown.
-    """
-    drained: bool
-    """
-    Whether `Nodes.Drain` has taken the member out of service. It is handing over its leadership and shards, or has already done so.
-    """
-    format: int
-    """
-    The newest data format that the member supports, as of its last report. 0 if it has not reported to the leader, or if there is no leader.
-    """
-    joining: bool
-    """
-    Whether the member is joining the cluster. It becomes a voter once it has caught up.
-    """
-    lag_entries: int
-    """
-    The number of committed log entries that the member has not applied yet.
-    """
-    last_seen: str | None
-    """
-    The time since the member last reported to the leader. Unset if it never has, or if there is no leader.
-    """
-    leader: bool
-    """
-    Whether the member has reported to the leader recently enough that its lease is still valid. Unset if there is no leader.
-    """
-    lease_remaining: str | None
-    """
-    How much longer the member may start attempts without hearing from the leader. Unset if it has no lease.
-    """
-    live: bool | None
-    """
-    Whether the member has reported to the leader within its lease. Unset if there is no leader.
-    """
-    locked_destinations: int
-    """
-    The number of destinations whose credentials the member cannot decrypt, as of its last report.
-    """
-    oldest_due_age: str | None
-    """
-    How long the oldest due delivery has been waiting. Unset if none is due.
-    """
-    peer_ca_expires: str | None
-    """
-    The earliest expiry of the certificates in the member's `tls.peer_ca_file`. Unset if it has none, or if it is unknown.
-    """
-    peer_certificate_expires: str | None
-    """
-    When the member's certificate for connections between nodes expires. Unset if it has none, or if it is unknown.
-    """
-    queue_depth: int
-    """
-    The number of scheduled deliveries in the shards that the member owns.
-    """
-    removing: bool
-    """
-    Whether the member is being removed permanently.
-    """
-    shards_owned: int
-    """
-    The number of shards that the member owns, out of 1,024.
-    """
-    version: str
-    """
-    The Pushrail version that the member runs, such as `0.2.0`. Empty if the member has not reported to the leader, or if the member or the leader runs a version older than 0.2.0. The responding node always knows its own version.
+    The fault because of which the member has given up its shards and the leadership. It stays set for up to five minutes after the fault has ended. The member still votes.
     """
 
 
@@ -6856,97 +6810,6 @@ class CancelDeadLetterJobResponse(TypedDict):
     """
 
 
-class ClusterStatusResponse(TypedDict):
-    """
-    The response of `Cluster.Status`.
-    """
-
-    age: str | None
-    """
-    An upper bound on the age of that state. Unset if unknown.
-    """
-    answering_node: int
-    """
-    The ID of the responding node.
-    """
-    applied: str
-    """
-    The consistency token of the responding node's state.
-    """
-    awaits_resume: bool
-    """
-    Whether the cluster was restored from a backup and is waiting for `Maintenance.Resume`.
-    """
-    clocks_apart: str
-    """
-    If clock skew is blocking writes, a description of which nodes' clocks differ and by how much. Otherwise empty.
-    """
-    cluster: str
-    """
-    The cluster's ID, as 32 hexadecimal digits. Empty until the cluster is formed.
-    """
-    committed_index: int
-    """
-    The index of the last entry known to be committed.
-    """
-    disk_reserve_reached: bool
-    """
-    Whether the cluster is rejecting events because disk space is low. This happens when fewer than a majority of the nodes have more free space than their `disk.reserve` setting.
-    """
-    format: int
-    """
-    The cluster's data format. A newer format is not used until you call `RaiseFormat`.
-    """
-    keyless_destinations_without_issuer: int
-    """
-    The number of destinations that use keyless access although the issuer is off. They cannot authenticate. Always 0 while the issuer is on.
-    """
-    leader_node: int
-    """
-    The leader's node ID. The value is 0 if there was no response from a leader that has the support of a majority.
-    """
-    locked_destinations: int
-    """
-    The number of destinations whose credentials the responding node cannot decrypt, because it lacks the encryption key. The node delivers nothing to these destinations.
-    """
-    locked_signing_keys: int
-    """
-    The number of the issuer's signing keys that the responding node cannot decrypt. While such a key is the active one, the node cannot deliver to keyless destinations.
-    """
-    log_bytes: int
-    """
-    The size of the responding node's Raft log on disk, in bytes.
-    """
-    log_entries: int
-    """
-    The number of entries in the responding node's Raft log. A node that needs older entries is sent a snapshot.
-    """
-    members: list[Member]
-    """
-    The members, sorted by ID.
-    """
-    now: str | None
-    """
-    The current time on the cluster's clock.
-    """
-    shards_unowned: int
-    """
-    The number of shards without an owner, out of 1,024.
-    """
-    snapshot_index: int
-    """
-    The index of the last entry in the responding node's newest snapshot. The log can be purged up to this index. 0 if no snapshot has been needed yet.
-    """
-    term: int
-    """
-    The current Raft term.
-    """
-    time_ahead: str | None
-    """
-    How far the cluster's clock is ahead of the median of a majority's wall clocks. Negative if it is behind. Unset if there is no leader.
-    """
-
-
 class CreateDestinationRequest(TypedDict):
     """
     The request of `Destinations.Create`.
@@ -7378,6 +7241,117 @@ class ListKindsResponse(TypedDict):
     """
 
 
+class Member(TypedDict):
+    """
+    The status of a member.
+    """
+
+    addresses: MemberAddresses | None
+    """
+    The member's ID and addresses.
+    """
+    api_certificate_expires: str | None
+    """
+    When the certificate of the member's gRPC and HTTP ports expires. Unset if these ports do not use TLS, or if the member has not reported to the leader. The responding node always knows its own certificates.
+    """
+    applied_index: int
+    """
+    The index of the last log entry that the member has applied, as of its last report.
+    """
+    clock_ahead: str | None
+    """
+    How far the member's wall clock is ahead of the median of a majority's clocks. Negative if it is behind. Unset if the member has not reported to the leader, or if there is no leader.
+    """
+    commit: str
+    """
+    The abbreviated Git commit from which the member's binary was built, or `unknown` if it was built outside a Git checkout. Empty if `version` is empty.
+    """
+    copying: Copying | None
+    """
+    The snapshot that the leader is sending to the member, because the member needs entries that are no longer in the log. Unset if there is none.
+    """
+    deliveries_per_second: int | None
+    """
+    The member's successful deliveries per second, averaged over the last few seconds. Unset if the member has not reported to the leader, or if the member or the leader runs a version that does not report this rate.
+    """
+    disk_free_bytes: int | None
+    """
+    The free space on the disk of the member's data directory, as of its last report. Unset if unknown.
+    """
+    disk_reserve_bytes: int | None
+    """
+    The member's `disk.reserve` setting in bytes. Unset if unknown.
+    """
+    drained: bool
+    """
+    Whether `Nodes.Drain` has taken the member out of service. It is handing over its leadership and shards, or has already done so.
+    """
+    format: int
+    """
+    The newest data format that the member supports, as of its last report. 0 if it has not reported to the leader, or if there is no leader.
+    """
+    health: MemberHealth | None
+    """
+    The member's own measurements, which are available even without a leader. Unset if the responding node has not heard from the member in the last few seconds, or if either runs a version older than 0.3.0.
+    """
+    joining: bool
+    """
+    Whether the member is joining the cluster. It becomes a voter once it has caught up.
+    """
+    lag_entries: int
+    """
+    The number of committed log entries that the member has not applied yet.
+    """
+    last_seen: str | None
+    """
+    The time since the member last reported to the leader. Unset if it never has, or if there is no leader.
+    """
+    leader: bool
+    """
+    Whether the member is the leader.
+    """
+    lease_remaining: str | None
+    """
+    How much longer the member may start attempts without hearing from the leader. Unset if it has no lease.
+    """
+    live: bool | None
+    """
+    Whether the member has reported to the leader within its lease. Unset if there is no leader.
+    """
+    locked_destinations: int
+    """
+    The number of destinations whose credentials the member cannot decrypt, as of its last report.
+    """
+    oldest_due_age: str | None
+    """
+    How long the oldest due delivery has been waiting. Unset if none is due.
+    """
+    peer_ca_expires: str | None
+    """
+    The earliest expiry of the certificates in the member's `tls.peer_ca_file`. Unset if it has none, or if it is unknown.
+    """
+    peer_certificate_expires: str | None
+    """
+    When the member's certificate for connections between nodes expires. Unset if it has none, or if it is unknown.
+    """
+    queue_depth: int
+    """
+    The number of scheduled deliveries in the shards that the member owns.
+    """
+    removing: bool
+    """
+    Whether the member is being removed permanently.
+    """
+    shards_owned: int
+    """
+    The number of shards that the member owns, out of 1,024.
+    """
+    version: str
+    """
+    The Pushrail version that the member runs, such as `0.2.0`. Empty if the member has not reported to the leader, or if the member or the leader runs a version older than 0.2.0. The responding node always knows its own version.
+    """
+
+
 class PauseDestinationResponse(TypedDict):
     """
     The response of `Destinations.Pause`.
@@ -7488,6 +7462,97 @@ class UpdateDestinationResponse(TypedDict):
     token: str
     """
     A consistency token. Pass it as `consistency.at_least` to read this change from any node.
+    """
+
+
+class ClusterStatusResponse(TypedDict):
+    """
+    The response of `Cluster.Status`.
+    """
+
+    age: str | None
+    """
+    An upper bound on the age of that state. Unset if unknown.
+    """
+    answering_node: int
+    """
+    The ID of the responding node.
+    """
+    applied: str
+    """
+    The consistency token of the responding node's state.
+    """
+    awaits_resume: bool
+    """
+    Whether the cluster was restored from a backup and is waiting for `Maintenance.Resume`.
+    """
+    clocks_apart: str
+    """
+    If clock skew is blocking writes, a description of which nodes' clocks differ and by how much. Otherwise empty.
+    """
+    cluster: str
+    """
+    The cluster's ID, as 32 hexadecimal digits. Empty until the cluster is formed.
+    """
+    committed_index: int
+    """
+    The index of the last entry known to be committed.
+    """
+    disk_reserve_reached: bool
+    """
+    Whether the cluster is rejecting events because disk space is low. This happens when fewer than a majority of the nodes have more free space than their `disk.reserve` setting.
+    """
+    format: int
+    """
+    The cluster's data format. A newer format is not used until you call `RaiseFormat`.
+    """
+    keyless_destinations_without_issuer: int
+    """
+    The number of destinations that use keyless access although the issuer is off. They cannot authenticate. Always 0 while the issuer is on.
+    """
+    leader_node: int
+    """
+    The leader's node ID. The value is 0 if there was no response from a leader that has the support of a majority.
+    """
+    locked_destinations: int
+    """
+    The number of destinations whose credentials the responding node cannot decrypt, because it lacks the encryption key. The node delivers nothing to these destinations.
+    """
+    locked_signing_keys: int
+    """
+    The number of the issuer's signing keys that the responding node cannot decrypt. While such a key is the active one, the node cannot deliver to keyless destinations.
+    """
+    log_bytes: int
+    """
+    The size of the responding node's Raft log on disk, in bytes.
+    """
+    log_entries: int
+    """
+    The number of entries in the responding node's Raft log. A node that needs older entries is sent a snapshot.
+    """
+    members: list[Member]
+    """
+    The members, sorted by ID.
+    """
+    now: str | None
+    """
+    The current time on the cluster's clock.
+    """
+    shards_unowned: int
+    """
+    The number of shards without an owner, out of 1,024.
+    """
+    snapshot_index: int
+    """
+    The index of the last entry in the responding node's newest snapshot. The log can be purged up to this index. 0 if no snapshot has been needed yet.
+    """
+    term: int
+    """
+    The current Raft term.
+    """
+    time_ahead: str | None
+    """
+    How far the cluster's clock is ahead of the median of a majority's wall clocks. Negative if it is behind. Unset if there is no leader.
     """
 
 

@@ -658,7 +658,7 @@ export interface paths {
         put?: never;
         /**
          * Returns the node to service
-         * @description It is assigned shards again, and can become the leader. Repeating the call has no effect.
+         * @description It is assigned shards again, and can become the leader. Repeating the call has no effect. A node that has withdrawn because of a fault returns only if the fault has ended.
          */
         post: operations["Nodes_Resume"];
         delete?: never;
@@ -3404,13 +3404,15 @@ export interface components {
             drained: boolean;
             /** @description The newest data format that the member supports, as of its last report. 0 if it has not reported to the leader, or if there is no leader. */
             format: number;
+            /** @description The member's own measurements, which are available even without a leader. Unset if the responding node has not heard from the member in the last few seconds, or if either runs a version older than 0.3.0. */
+            health: components["schemas"]["MemberHealth"] | null;
             /** @description Whether the member is joining the cluster. It becomes a voter once it has caught up. */
             joining: boolean;
             /** @description The number of committed log entries that the member has not applied yet. */
             lag_entries: number;
             /** @description The time since the member last reported to the leader. Unset if it never has, or if there is no leader. */
             last_seen: string | null;
-            /** @description Whether the member has reported to the leader recently enough that its lease is still valid. Unset if there is no leader. */
+            /** @description Whether the member is the leader. */
             leader: boolean;
             /** @description How much longer the member may start attempts without hearing from the leader. Unset if it has no lease. */
             lease_remaining: string | null;
@@ -3463,6 +3465,21 @@ export interface components {
             digest: string | null;
             /** @description The member's ID. */
             node: number;
+        };
+        /** @description What a member reports about itself. Each delay is the longest of the last few seconds, and includes unfinished work. */
+        MemberHealth: {
+            /** @description How long the member takes to apply one group of log entries. */
+            apply_delay: string | null;
+            /** @description What is wrong with the member now. A member keeps working despite a fault if the others are no better. */
+            fault: components["schemas"]["NodeFault"] | null;
+            /** @description How long after the leader has committed an entry the member applies it. */
+            lag: string | null;
+            /** @description The member's connections to the other members, sorted by ID. A connection is listed once its state is known. */
+            links: components["schemas"]["PeerLink"][];
+            /** @description How long a sync of the member's Raft log takes. */
+            sync_delay: string | null;
+            /** @description The fault because of which the member has given up its shards and the leadership. It stays set for up to five minutes after the fault has ended. The member still votes. */
+            withdrawn: components["schemas"]["NodeFault"] | null;
         };
         /** @description An event to publish. */
         NewEventInput: {
@@ -3616,6 +3633,16 @@ export interface components {
             waiting: components["schemas"]["NextStep_Waiting"] | null;
         };
         /**
+         * @description A reason why a running node cannot do its work.
+         *
+         *     - `sync_stalled`: Syncs of the Raft log to the node's disk hang or take seconds.
+         *     - `apply_stalled`: Applying log entries to the state on the node's disk hangs or takes seconds.
+         *     - `lagging`: The node's state stays seconds behind the leader's log.
+         *     - `outbound_network`: Nearly all of the node's new connections to destinations fail, for several tenants and hosts.
+         * @enum {string}
+         */
+        NodeFault: "sync_stalled" | "apply_stalled" | "lagging" | "outbound_network";
+        /**
          * @description The sort order of a list.
          *
          *     - `newest_first`: Newest first.
@@ -3663,6 +3690,13 @@ export interface components {
             destination: components["schemas"]["Destination"] | null;
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
+        };
+        /** @description A member's connection to another member. */
+        PeerLink: {
+            /** @description The other member's ID. */
+            node: number;
+            /** @description The round-trip time. Unset if the other member has not responded for a few seconds. */
+            round_trip: string | null;
         };
         /** @description A description of the portal's logo. */
         PortalLogo: {
@@ -4120,6 +4154,8 @@ export interface components {
         ResumeNodeResponse: {
             /** @description The node's ID. */
             node: number;
+            /** @description If a fault still keeps the node out of service, a description of that fault. Otherwise empty. */
+            withdrawn_reason: string;
         };
         /** @description How long a tenant's data is kept. When you create a tenant, unset fields get their defaults. */
         Retention: {

@@ -583,7 +583,7 @@ export class Services {
       /**
        * Returns the node to service
        *
-       * It is assigned shards again, and can become the leader. Repeating the call has no effect.
+       * It is assigned shards again, and can become the leader. Repeating the call has no effect. A node that has withdrawn because of a fault returns only if the fault has ended.
        */
       resume: (request: Input<"Nodes_Resume">, options?: CallOptions): Promise<Output<"Nodes_Resume">> =>
         transport.call({"method":"POST","paths":["/v1/nodes/{node}:resume"],"body":"fields"}, request, options),
