@@ -53,7 +53,9 @@ async fn backup_is_incremental_and_restore_verifies_it() {
     );
     assert_contains(&terminal.run_expecting_code(1, restore), &name);
     terminal.run_ok(BACKUP);
-    terminal.run_ok("pushrail doctor --data-dir backup");
+    let facts = &terminal.run_json("pushrail doctor --data-dir backup")["facts"];
+    assert_eq!(facts["log_index"], facts["applied_index"]);
+    assert!(facts["log_leader"].as_u64() > Some(0), "{facts}");
     terminal.run_ok(restore);
 }
 

@@ -17,6 +17,31 @@ use crate::log::seal::ChecksumFile;
 use crate::log::watermark::Watermark;
 use crate::state;
 use crate::state::view::StateView;
+use crate::types::LogId;
+
+/// Identifies a log entry. Of two logs, the one whose last entry has the greater position is more recent.
+///
+/// Order: the fields are compared in turn. A term can have several leaders, each with a higher ID than the previous
+/// one, so a longer log of the same term can be stale.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LogPosition {
+    /// The term in which the entry was proposed.
+    pub term: u64,
+    /// The ID of the leader that proposed the entry.
+    pub leader: u64,
+    /// The entry's index.
+    pub index: u64,
+}
+
+impl LogPosition {
+    fn from_id(id: Option<LogId>) -> Self {
+        id.map_or_else(Self::default, |id| Self {
+            term: id.leader_id.term,
+            leader: id.leader_id.node_id,
+            index: id.index,
+        })
+    }
+}
 
 /// A stopped node's data directory. The node cannot start until this value is dropped.
 pub struct StoppedNode {
@@ -39,8 +64,8 @@ impl StoppedNode {
         self.dir.cluster()
     }
 
-    /// Checks the log's files against their checksums. Returns the term and index of the last entry known to be synced.
-    pub fn check_log(&self) -> Result<(u64, LogIndex), StartError> {
+    /// Checks the log's files against their checksums. Returns the position of the last entry known to be on disk.
+    pub fn check_log(&self) -> Result<LogPosition, StartError> {
         let dir = &self.dir;
         let check = || {
             let mark = Watermark::open(&dir.watermark_path(), &dir.origin())?.position();
@@ -58,7 +83,9 @@ impl StoppedNode {
             Ok::<_, LogError>(mark.log)
         };
         let last = check().map_err(|error| log_start_error(dir.root(), error))?;
-        Ok(last.map_or((0, LogIndex(0)), |id| (id.leader_id.term, LogIndex(id.index))))
+        // The state is ahead of the log after the node has installed a snapshot. `read_state` reports a damaged state.
+        let applied = state::current_database_dir(&dir.state_path()).and_then(|path| applied_position(&path));
+        Ok(LogPosition::from_id(last).max(applied.unwrap_or_default()))
     }
 
     /// Runs `query` on the state as it is on disk.
@@ -93,4 +120,27 @@ pub fn open_state(path: &Path) -> Result<StateView, StoreError> {
     let applied = state::read_last_applied(|key| rows.meta(key))?;
     let (term, index) = applied.map_or((0, 0), |id| (id.leader_id.term, id.index));
     Ok(StateView::new(Arc::new(rows), term, LogIndex(index)))
+}
+
+/// Returns the position of the last entry that a set of state files includes.
+pub fn applied_position(path: &Path) -> Result<LogPosition, StoreError> {
+    let rows = Checkpoint::new(path).open()?.view();
+    state::read_last_applied(|key| rows.meta(key)).map(LogPosition::from_id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::LeaderId;
+
+    #[test]
+    fn positions_are_ordered_like_raft_log_ids() {
+        let ids = [(4, 3, 99), (5, 1, 90), (5, 2, 80), (5, 2, 81)]
+            .map(|(term, node_id, index)| Some(LogId::new(LeaderId { term, node_id }, index)));
+
+        let positions = ids.map(LogPosition::from_id);
+
+        assert!(ids.is_sorted_by(|earlier, later| earlier < later));
+        assert!(positions.is_sorted_by(|earlier, later| earlier < later));
+    }
 }

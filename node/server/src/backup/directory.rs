@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt as _, symlink};
 use std::path::{Path, PathBuf};
 
-use pushrail_raft::directory::inspect::open_state;
+use pushrail_raft::directory::inspect::{LogPosition, applied_position, open_state};
 
 use crate::backup::{
     BackupError, FILES, MANIFEST, Manifest, StateSummary, StoredFile, io_error_at, read_checked,
@@ -125,6 +125,18 @@ impl BackupDir {
 
     /// Opens these files as a database, reads every row to verify it, and returns the state's summary.
     pub(crate) fn scan_and_summarize(&self, files: &[StoredFile]) -> Result<StateSummary, BackupError> {
+        let links = self.link_files(files)?;
+        let view = open_state(links.path())?;
+        Ok(StateSummary::from_view(&view)?)
+    }
+
+    /// Returns the position of the last log entry that these files include.
+    pub(crate) fn position(&self, files: &[StoredFile]) -> Result<LogPosition, BackupError> {
+        Ok(applied_position(self.link_files(files)?.path())?)
+    }
+
+    /// Creates a temporary directory that links to these files under their original names.
+    fn link_files(&self, files: &[StoredFile]) -> Result<tempfile::TempDir, BackupError> {
         let links = tempfile::tempdir().map_err(|error| {
             BackupError::UnusableDirectory(format!("TMPDIR must be a writable directory: {error}"))
         })?;
@@ -133,8 +145,7 @@ impl BackupDir {
             let link = |target| symlink(target, links.path().join(&file.name));
             path.canonicalize().and_then(link).map_err(io_error_at(&path))?;
         }
-        let view = open_state(links.path())?;
-        Ok(StateSummary::from_view(&view)?)
+        Ok(links)
     }
 
     /// Writes `manifest`, and deletes all files that it does not list.

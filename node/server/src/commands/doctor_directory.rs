@@ -9,7 +9,7 @@ use pushrail_cli::format::disk_bytes;
 use pushrail_core::serve::open_files;
 use pushrail_core::telemetry::error_chain;
 use pushrail_machine::query;
-use pushrail_raft::directory::inspect::StoppedNode;
+use pushrail_raft::directory::inspect::{LogPosition, StoppedNode};
 use pushrail_raft::disk;
 use pushrail_raft::error::{RECOVERY_ADVICE, StartError};
 
@@ -47,16 +47,16 @@ fn check_backup(report: &mut DoctorReport, dir: &Path) -> Result<(), BackupError
     let (dir, manifest) = BackupDir::open(dir)?;
     report.add_fact("cluster", &manifest.cluster);
     report_state(report, &manifest.state);
-    dir.verify(&manifest)
+    dir.verify(&manifest)?;
+    report_position(report, dir.position(&manifest.files)?);
+    Ok(())
 }
 
 fn check_stopped_node(report: &mut DoctorReport, node: &StoppedNode) {
     report.add_fact("node", node.node().0);
     report.add_fact("cluster", node.cluster().map(|cluster| format!("{cluster:032x}")));
-    let mut applied = (0, 0);
     match node.read_state(|view| Ok((StateSummary::from_view(view)?, query::restore_origin(view)?))) {
         Ok((state, restored)) => {
-            applied = (state.term, state.index);
             report_state(report, &state);
             if restored.is_some() {
                 report.add_warning(
@@ -68,13 +68,7 @@ fn check_stopped_node(report: &mut DoctorReport, node: &StoppedNode) {
         Err(error) => report_start_error(report, &error),
     }
     match node.check_log() {
-        Ok((term, index)) => {
-            // Report the state's last applied entry or the log's last entry, whichever is later. The state can be ahead
-            // of the log after the node has installed a snapshot.
-            let (term, index) = applied.max((term, index.0));
-            report.add_fact("log_term", term);
-            report.add_fact("log_index", index);
-        }
+        Ok(position) => report_position(report, position),
         Err(error) => report_start_error(report, &error),
     }
     if node.cluster().is_none() {
@@ -83,6 +77,13 @@ fn check_stopped_node(report: &mut DoctorReport, node: &StoppedNode) {
             "start the node, and run `pushrail cluster init` or `pushrail cluster add`",
         );
     }
+}
+
+/// Adds the facts by which an operator chooses the most recent copy of the data, in the order of their importance.
+fn report_position(report: &mut DoctorReport, position: LogPosition) {
+    report.add_fact("log_term", position.term);
+    report.add_fact("log_leader", position.leader);
+    report.add_fact("log_index", position.index);
 }
 
 fn report_state(report: &mut DoctorReport, state: &StateSummary) {
