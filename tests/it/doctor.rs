@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use harness::cluster::Cluster;
+use harness::cluster::{Cluster, ClusterOptions};
 use harness::eventually::eventually;
 use harness::http;
 
@@ -46,9 +46,9 @@ async fn doctor_reports_outages_and_corrupt_files() {
     cluster.kill(2);
     assert_contains(
         &terminal
-            .wait_for_output("pushrail doctor", "no leader has a majority")
+            .wait_for_output("pushrail doctor", "cluster restore")
             .await,
-        "cluster restore",
+        "no leader has a majority",
     );
 
     let sums = "find node-2 node-3 -type f | sort | xargs cksum";
@@ -56,6 +56,10 @@ async fn doctor_reports_outages_and_corrupt_files() {
     for node in [2, 3] {
         let report = terminal.run_json(&format!("pushrail doctor --data-dir node-{node}"));
         assert!(report["facts"]["log_index"].as_u64() > Some(0), "{report}");
+        assert!(
+            matches!(report["facts"]["log_leader"].as_u64(), Some(1..=3)),
+            "{report}"
+        );
     }
     assert_eq!(terminal.run_ok(sums), before);
     let dir = cluster.node(3).data_dir();
@@ -63,6 +67,34 @@ async fn doctor_reports_outages_and_corrupt_files() {
     let report = terminal.run_expecting_code(1, "pushrail doctor --data-dir node-3");
     damaged.iter().for_each(|name| assert_contains(&report, name));
     assert_contains(&report, "start the node on an empty one");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reports_broken_link_between_followers() {
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_network_faults()).await;
+    let leader = cluster.leader().await;
+    let followers: Vec<u64> = cluster.ids().into_iter().filter(|id| *id != leader).collect();
+    let (first, second) = (followers[0], followers[1]);
+    let terminal = CliTerminal::for_node(&mut cluster, leader);
+    let check = |node: u64| format!("pushrail doctor --before-stopping {node} && echo passed");
+
+    cluster.network().cut_link(first, second);
+    cluster.network().cut_link(second, first);
+
+    let problem = format!("the network link between node {first} and node {second} is broken");
+    terminal
+        .wait_for_output("pushrail cluster status", &problem)
+        .await;
+    let error = format!("error: {problem}");
+    terminal.wait_for_output("pushrail doctor", &error).await;
+    let report = terminal.wait_for_output(&check(leader), &error).await;
+    assert!(!report.contains("passed"), "{report}");
+    let drain = "pushrail node resume; pushrail node drain --within 1s";
+    terminal
+        .wait_for_output(drain, &format!("cannot reach node {second}"))
+        .await;
+    cluster.network().heal();
+    terminal.wait_for_output(&check(leader), "passed").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -86,7 +118,7 @@ async fn check_advice_after_wiping_all_but(mut cluster: Cluster, survivor: u64) 
     wiped.iter().for_each(|id| cluster.kill(*id));
     let terminal = CliTerminal::for_node(&mut cluster, survivor);
     let report = terminal
-        .wait_for_output("pushrail doctor", "no leader has a majority")
+        .wait_for_output("pushrail doctor", "cluster restore")
         .await;
     let advice = report.lines().find(|line| line.contains("cluster restore"));
     let (_, advice) = advice.unwrap().split_once("to do: ").unwrap();

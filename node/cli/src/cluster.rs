@@ -1,18 +1,19 @@
 //! `pushrail cluster`: the subcommands that need only the public API, such as `init` and `status`. `backup` and
 //! `restore` are in `node/server`.
 
+pub(crate) mod fetch;
 mod members;
+mod raise_format;
 mod resume;
 mod verify;
 
 use clap::Subcommand;
-use pushrail_api::v1::{
-    ClusterStatusRequest, ClusterStatusResponse, Copying, InitClusterRequest, Member, MemberAddresses,
-    RaiseFormatRequest,
-};
-use pushrail_api::{Client, ClientError};
+use pushrail_api::v1::{ClusterStatusResponse, Copying, InitClusterRequest, Member, MemberAddresses};
 use serde_json::json;
 
+use crate::cluster::fetch::{fetch_status, is_uninitialized};
+use crate::doctor::health;
+use crate::doctor::report::DoctorReport;
 use crate::error::CliError;
 use crate::resource::{StateInfo, token_log_index};
 use crate::session::{CommandOutput, ErrorContext as _, Session};
@@ -116,7 +117,7 @@ pub async fn run(session: &mut Session, command: ClusterCommand) -> Result<(), C
                 names: status
                     .members
                     .iter()
-                    .map(|member| member_node_id(member).to_string())
+                    .map(|member| member.node_id().to_string())
                     .collect(),
             })?;
             session.note_state_info(&StateInfo::new(&status.applied, status.age));
@@ -128,40 +129,8 @@ pub async fn run(session: &mut Session, command: ClusterCommand) -> Result<(), C
         ClusterCommand::Update(args) => members::update(session, args).await,
         ClusterCommand::Resume(args) => resume::run(session, args).await,
         ClusterCommand::Verify(args) => verify::run(session, args).await,
-        ClusterCommand::RaiseFormat => {
-            let response = session.client.raise_format(RaiseFormatRequest {}).await;
-            let response = response.with_action(|| "raise the cluster's data format".to_owned())?;
-            session.show(&CommandOutput {
-                text: format_pairs(&[("format", response.format.to_string())]),
-                json: json!({ "format": response.format, "token": response.token, "token_index": token_log_index(&response.token) }),
-                names: vec![response.format.to_string()],
-            })
-        }
+        ClusterCommand::RaiseFormat => raise_format::run(session).await,
     }
-}
-
-/// Returns the cluster's status. If the first node reports that it belongs to no cluster, tries the other nodes. A
-/// member reports that if it has lost its disk and the leader has not yet sent it the data.
-pub(crate) async fn fetch_status(client: &Client) -> Result<ClusterStatusResponse, ClientError> {
-    let first = client.cluster_status(ClusterStatusRequest {}).await?;
-    if !is_uninitialized(&first) {
-        return Ok(first);
-    }
-    for other in client.others() {
-        match other.cluster_status(ClusterStatusRequest {}).await {
-            Ok(status) if !is_uninitialized(&status) => return Ok(status),
-            Ok(_) | Err(_) => {}
-        }
-    }
-    Ok(first)
-}
-
-pub(crate) fn is_uninitialized(status: &ClusterStatusResponse) -> bool {
-    status.cluster.is_empty() && status.members.is_empty()
-}
-
-pub(crate) fn member_node_id(member: &Member) -> u64 {
-    member.addresses.as_ref().map_or(0, |addresses| addresses.node)
 }
 
 fn format_status(status: &ClusterStatusResponse) -> String {
@@ -219,7 +188,16 @@ fn format_status(status: &ClusterStatusResponse) -> String {
              (disk.reserve)\n",
         );
     }
+    let mut report = DoctorReport::default();
+    health::check(&mut report, &status.members);
+    for problem in report.problems() {
+        text.push_str(&format!("\n{problem}\n"));
+    }
     text.push('\n');
+    text + &format_members(status)
+}
+
+fn format_members(status: &ClusterStatusResponse) -> String {
     let length =
         |length| times::duration_from_proto(length).map_or_else(|| "-".to_owned(), times::format_duration);
     let known_text = |text: &str| if text.is_empty() { "-" } else { text }.to_owned();
@@ -242,12 +220,15 @@ fn format_status(status: &ClusterStatusResponse) -> String {
             }
         };
         let live = match (member.copying, member.live) {
+            _ if member.withdrawn().is_some() => "withdrawn".to_owned(),
             (Some(copying), _) => format_copy_progress(copying),
             (None, Some(true)) if member.drained => "drained".to_owned(),
             (None, Some(true)) => "live".to_owned(),
             (None, Some(false)) => "silent".to_owned(),
             (None, None) => "?".to_owned(),
         };
+        let round_trips = member.links().iter().map(|link| link.round_trip);
+        let round_trip = round_trips.max_by_key(|time| times::duration_from_proto(*time));
         vec![
             addresses.node.to_string(),
             role.to_owned(),
@@ -277,6 +258,8 @@ fn format_status(status: &ClusterStatusResponse) -> String {
             member
                 .deliveries_per_second
                 .map_or_else(|| "-".to_owned(), |rate| rate.to_string()),
+            length(member.health.as_ref().and_then(|health| health.sync_delay)),
+            length(round_trip.flatten()),
         ]
     });
     let heads = [
@@ -298,9 +281,10 @@ fn format_status(status: &ClusterStatusResponse) -> String {
         "version",
         "commit",
         "deliveries/s",
+        "sync",
+        "round trip",
     ];
-    text.push_str(&format_table(&heads, rows));
-    text
+    format_table(&heads, rows)
 }
 
 /// Returns the progress of a member that is receiving a copy of the state.
@@ -319,7 +303,7 @@ fn describe_data_format(status: &ClusterStatusResponse) -> String {
     };
     let behind = status.members.iter().filter(|member| member.format <= current);
     let behind: Vec<String> = behind
-        .map(|member| format!("node {}", member_node_id(member)))
+        .map(|member| format!("node {}", member.node_id()))
         .collect();
     if behind.is_empty() {
         format!(
@@ -410,9 +394,9 @@ snapshot     none: the log is still short
 
 writes are rejected: the clocks of the nodes differ
 
-NODE  ROLE      STATE   SEEN   CLOCK  APPLIED  LAG  LEASE  SHARDS  QUEUED  OLDEST DUE  CLIENT  PEER  HTTP  DISK FREE  VERSION  COMMIT   DELIVERIES/S
-1     leader    live    0 ms   0 ms   120      0    2.0 s  1024    7       1 m 3 s     h:2     h:1   h:3   -          0.2.0    1a2b3c4  250
-2     follower  silent  9.0 s  -1 h   100      20   -      0       0       -           i:2     i:1   i:3   -          -        -        -
+NODE  ROLE      STATE   SEEN   CLOCK  APPLIED  LAG  LEASE  SHARDS  QUEUED  OLDEST DUE  CLIENT  PEER  HTTP  DISK FREE  VERSION  COMMIT   DELIVERIES/S  SYNC  ROUND TRIP
+1     leader    live    0 ms   0 ms   120      0    2.0 s  1024    7       1 m 3 s     h:2     h:1   h:3   -          0.2.0    1a2b3c4  250           -     -
+2     follower  silent  9.0 s  -1 h   100      20   -      0       0       -           i:2     i:1   i:3   -          -        -        -             -     -
 "
         );
     }

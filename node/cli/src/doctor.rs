@@ -2,9 +2,11 @@
 
 mod certificates;
 mod cluster;
+pub(crate) mod health;
 pub mod report;
+mod survey;
 
-pub use crate::doctor::cluster::diagnose;
+pub use crate::doctor::cluster::{diagnose, diagnose_before_stopping};
 use crate::doctor::report::DoctorReport;
 use crate::error::CliError;
 use crate::format;

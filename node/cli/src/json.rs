@@ -148,6 +148,7 @@ fn from_member(member: &v1::Member, responding_node: u64) -> Value {
         "peer_certificate_expires": from_timestamp(member.peer_certificate_expires),
         "peer_ca_expires": from_timestamp(member.peer_ca_expires),
         "locked_destinations": member.locked_destinations,
+        "health": member.health.as_ref().map(pushrail_api::json::of),
     })
 }
 

@@ -36,7 +36,7 @@ pub(crate) enum NodeCommand {
         #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = times::parse_nonzero_duration)]
         within: Duration,
     },
-    /// Put a drained node back into service
+    /// Put a node back into service that is drained, or that withdrew because of a fault that has ended
     Resume {
         #[command(flatten)]
         selector: NodeSelector,
@@ -58,6 +58,11 @@ pub(crate) async fn run(session: &mut Session, verb: NodeCommand) -> Result<(), 
             let action = || selector.describe_action("resume");
             let resume = async |client: Client, node| client.resume_node(ResumeNodeRequest { node }).await;
             let (_, response) = selector.call_node(session, action, resume).await?;
+            if !response.withdrawn_reason.is_empty() {
+                let message = format!("it stays withdrawn, because {}", response.withdrawn_reason);
+                return Err(CliError::new(action(), message)
+                    .with_advice("fix the cause; the node then returns by itself"));
+            }
             print_state(session, response.node, "in service", false)
         }
     }

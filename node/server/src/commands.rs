@@ -65,6 +65,7 @@ Examples:
     #[command(after_help = "\
 Examples:
   pushrail doctor
+  pushrail doctor --before-stopping 2
   pushrail doctor --data-dir /var/backups/pushrail")]
     Doctor(DoctorArgs),
     #[command(flatten)]
@@ -119,6 +120,9 @@ struct DoctorArgs {
     /// Check this backup or stopped node's data directory instead of the running cluster
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
+    /// Check only that it is safe to stop this node: all other nodes must be healthy and able to reach each other
+    #[arg(long, value_name = "NODE", conflicts_with = "data_dir")]
+    before_stopping: Option<u64>,
     #[command(flatten)]
     connection: ConnectionArgs,
 }
@@ -155,7 +159,7 @@ pub fn main() -> ExitCode {
                 None => doctor.connection,
             };
             run_client(connection, |session| {
-                Box::pin(run_doctor(session, doctor.data_dir))
+                Box::pin(run_doctor(session, doctor.data_dir, doctor.before_stopping))
             })
         }
         RootCommand::Client(verb) => pushrail_cli::run(verb),
@@ -190,10 +194,15 @@ async fn run_cluster(session: &mut Session, verb: ClusterSubcommand) -> Result<(
     }
 }
 
-async fn run_doctor(session: &mut Session, data_dir: Option<PathBuf>) -> Result<(), CliError> {
-    let report = match data_dir {
-        Some(dir) => doctor_directory::check_directory(&dir),
-        None => doctor::diagnose(&session.client).await?,
+async fn run_doctor(
+    session: &mut Session,
+    data_dir: Option<PathBuf>,
+    before_stopping: Option<u64>,
+) -> Result<(), CliError> {
+    let report = match (data_dir, before_stopping) {
+        (Some(dir), _) => doctor_directory::check_directory(&dir),
+        (None, Some(node)) => doctor::diagnose_before_stopping(&session.client, node).await?,
+        (None, None) => doctor::diagnose(&session.client).await?,
     };
     doctor::print_and_check(session, &report)
 }

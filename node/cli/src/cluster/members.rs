@@ -11,7 +11,8 @@ use pushrail_api::v1::{
 use serde_json::json;
 
 use crate::change_args::ConfirmFlag;
-use crate::cluster::{fetch_status, format_copy_progress, member_node_id, parse_member_arg};
+use crate::cluster::fetch::fetch_status;
+use crate::cluster::{format_copy_progress, parse_member_arg};
 use crate::error::CliError;
 use crate::pending::PendingRequest;
 use crate::resource::token_log_index;
@@ -153,7 +154,7 @@ async fn wait_and_report(
         let seen = poll_until_complete(session, action, goal).await;
         let seen = seen.map_err(|error| session.with_pending(error))?;
         session.set_pending(None);
-        members = Some(seen.members.iter().map(member_node_id).collect::<Vec<u64>>());
+        members = Some(seen.members.iter().map(Member::node_id).collect::<Vec<u64>>());
     }
     let names: Vec<String> = members.iter().flatten().map(ToString::to_string).collect();
     let text = match &members {
@@ -201,12 +202,7 @@ async fn poll_until_complete(
 impl MembershipGoal {
     /// Describes the remaining steps, or returns `None` if the change is complete.
     fn remaining_steps(&self, status: &ClusterStatusResponse) -> Option<String> {
-        let find = |target: u64| {
-            status
-                .members
-                .iter()
-                .find(|member| member_node_id(member) == target)
-        };
+        let find = |target: u64| status.members.iter().find(|member| member.node_id() == target);
         match self {
             Self::Members { joins, leaves } => {
                 let joining =
@@ -248,7 +244,7 @@ fn describe_join(joins: u64, member: Option<&Member>, committed: u64) -> Option<
 }
 
 fn describe_leave(member: &Member, waits: bool) -> String {
-    let leaves = member_node_id(member);
+    let leaves = member.node_id();
     match member.shards_owned {
         _ if waits => format!("node {leaves} will leave afterwards"),
         0 => format!("node {leaves} is leaving"),

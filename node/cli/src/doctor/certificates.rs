@@ -5,14 +5,13 @@ use std::time::SystemTime;
 use pushrail_api::v1::Member;
 use pushrail_model::limits::CERTIFICATE_WARNING;
 
-use crate::cluster::member_node_id;
 use crate::doctor::report::DoctorReport;
 use crate::times;
 
 /// Checks a member's certificates. `now` must be a wall clock time, because the cluster's clock is not reliable without
 /// a leader, and expired certificates can be the reason why there is none.
 pub(super) fn check_expiry(report: &mut DoctorReport, member: &Member, now: SystemTime) {
-    let node = member_node_id(member);
+    let node = member.node_id();
     for (name, expires, remedy) in [
         (
             "the API certificate",

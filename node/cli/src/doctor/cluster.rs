@@ -3,20 +3,18 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
-use futures::future::join_all;
-use pushrail_api::advice::{NO_CLUSTER, NO_MAJORITY};
+use pushrail_api::Client;
+use pushrail_api::advice::NO_CLUSTER;
 use pushrail_api::v1::{
-    ClusterStatusRequest, ClusterStatusResponse, GetVerificationRequest, GetVerificationResponse, Member,
-    VerificationOutcome,
+    ClusterStatusResponse, GetVerificationRequest, GetVerificationResponse, Member, VerificationOutcome,
 };
-use pushrail_api::{Client, ClientError};
 
-use crate::cluster::{fetch_status, is_uninitialized, member_node_id};
-use crate::doctor::certificates;
+use crate::cluster::fetch::is_uninitialized;
 use crate::doctor::report::DoctorReport;
+use crate::doctor::survey::survey;
+use crate::doctor::{certificates, health};
 use crate::error::CliError;
 use crate::format::disk_bytes;
-use crate::session::ErrorContext as _;
 use crate::times;
 
 /// `pushrail doctor` warns if a node is more than this many log entries behind. A healthy node stays below this limit
@@ -33,24 +31,7 @@ const SET_CLOCKS: &str = "synchronise the machines' clocks with NTP";
 
 /// Examines a running cluster through its API.
 pub async fn diagnose(client: &Client) -> Result<DoctorReport, CliError> {
-    let status = fetch_status(client).await;
-    // A TLS error already comes with more specific advice.
-    let is_tls = matches!(
-        &status,
-        Err(ClientError::Unreachable { tried }) if tried.iter().any(|entry| entry.tls.is_some())
-    );
-    let status = status.with_action(|| "examine the cluster".to_owned());
-    let status = status.map_err(|error| {
-        if error.is_transient() && !is_tls {
-            error.with_advice(
-            "check --server, and make sure that a majority of the nodes is running. Without a majority, the \
-             only API key that works is the one in auth.bootstrap_key_file. `pushrail doctor --data-dir DIR` \
-             shows why a node does not start",
-        )
-        } else {
-            error
-        }
-    })?;
+    let (status, responses) = survey(client).await?;
     let mut report = DoctorReport::default();
     report.add_fact("answering_node", status.answering_node);
     if is_uninitialized(&status) {
@@ -60,21 +41,20 @@ pub async fn diagnose(client: &Client) -> Result<DoctorReport, CliError> {
     report.add_fact("cluster", &status.cluster);
     report.add_fact(
         "members",
-        status.members.iter().map(member_node_id).collect::<Vec<_>>(),
+        status.members.iter().map(Member::node_id).collect::<Vec<_>>(),
     );
     report.add_fact("leader", Some(status.leader_node).filter(|node| *node > 0));
     report.add_fact("format", status.format);
     check_cluster(&mut report, &status);
-    let own_reports = check_each_server(&mut report, client, &status).await;
+    health::check(&mut report, &status.members);
+    let own_reports = check_each_server(&mut report, &responses, &status.cluster);
     for entry in &status.members {
-        check_member(&mut report, entry);
+        check_member(&mut report, entry, &status.members);
         // Prefer the node's own report, because a node with an expired peer certificate cannot report to the leader.
-        let own = own_reports
-            .iter()
-            .find(|own| member_node_id(own) == member_node_id(entry));
+        let own = own_reports.iter().find(|own| own.node_id() == entry.node_id());
         certificates::check_expiry(&mut report, own.unwrap_or(entry), SystemTime::now());
         if own.is_none() {
-            check_locked_destinations(&mut report, member_node_id(entry), entry.locked_destinations);
+            check_locked_destinations(&mut report, entry.node_id(), entry.locked_destinations);
         }
     }
     match client.get_verification(GetVerificationRequest {}).await {
@@ -87,27 +67,40 @@ pub async fn diagnose(client: &Client) -> Result<DoctorReport, CliError> {
     Ok(report)
 }
 
-/// Queries each node in `--server` for problems that only that node can report. Returns what each of the
+/// Checks that the cluster keeps working if `node` stops. Problems of that node itself are not reported.
+pub async fn diagnose_before_stopping(client: &Client, node: u64) -> Result<DoctorReport, CliError> {
+    let (status, _) = survey(client).await?;
+    if !status.members.iter().any(|member| member.node_id() == node) {
+        let error = CliError::usage(
+            format!("check whether node {node} can stop"),
+            "the cluster has no such member",
+        );
+        return Err(error.with_suggested_command("pushrail cluster status"));
+    }
+    let mut report = DoctorReport::default();
+    report.add_fact("before_stopping", node);
+    health::check_before_stopping(&mut report, &status.members, node);
+    check_size(&mut report, &status);
+    Ok(report)
+}
+
+/// Checks the response of each node in `--server` for problems that only that node can report. Returns what each of the
 /// cluster's nodes reported about itself.
-async fn check_each_server(
+fn check_each_server(
     report: &mut DoctorReport,
-    client: &Client,
-    first: &ClusterStatusResponse,
+    responses: &[ClusterStatusResponse],
+    cluster: &str,
 ) -> Vec<Member> {
-    let others = client
-        .others()
-        .map(|other| async move { other.cluster_status(ClusterStatusRequest {}).await });
-    let others = join_all(others).await;
     // If a node is down, the client falls back to another node, so the same node can respond twice. Skip such
     // duplicates.
     let mut seen = BTreeSet::new();
     let mut own_reports = Vec::new();
-    for status in others.iter().flatten().chain([first]) {
+    for status in responses {
         let node = status.answering_node;
         if status.cluster.is_empty() || !seen.insert((&status.cluster, node)) {
             continue;
         }
-        if !first.cluster.is_empty() && status.cluster != first.cluster {
+        if !cluster.is_empty() && status.cluster != cluster {
             report.add_error(
                 format!("node {node} in --server belongs to another cluster, whose ID is {}", status.cluster),
                 "list the nodes of only one cluster in --server. After a restore, permanently shut down the old \
@@ -115,10 +108,7 @@ async fn check_each_server(
             );
             continue;
         }
-        let own = status
-            .members
-            .iter()
-            .find(|entry| crate::cluster::member_node_id(entry) == node);
+        let own = status.members.iter().find(|entry| entry.node_id() == node);
         own_reports.extend(own.cloned());
         check_locked_destinations(report, node, status.locked_destinations);
         if status.locked_signing_keys > 0 {
@@ -143,10 +133,17 @@ fn check_locked_destinations(report: &mut DoctorReport, node: u64, count: u64) {
 }
 
 fn check_cluster(report: &mut DoctorReport, status: &ClusterStatusResponse) {
-    if status.leader_node == 0 {
+    let node = status.answering_node;
+    let own = status.members.iter().find(|member| member.node_id() == node);
+    if status.leader_node == 0 && own.and_then(Member::withdrawn).is_some() {
+        report.add_error(
+            format!("node {node} knows of no leader, but it has withdrawn, so the other nodes may have one"),
+            "list all nodes in --server",
+        );
+    } else if status.leader_node == 0 {
         report.add_error(
             "no leader has a majority, so no events are accepted or delivered",
-            NO_MAJORITY,
+            health::no_leader_remedy(&status.members),
         );
     }
     if !status.clocks_apart.is_empty() {
@@ -187,6 +184,20 @@ fn check_cluster(report: &mut DoctorReport, status: &ClusterStatusResponse) {
              destinations or give them a stored key",
         );
     }
+    check_size(report, status);
+    if status.members.iter().any(|member| member.format > status.format) {
+        report.add_warning(
+            format!(
+                "an upgrade is unfinished: the data format is still {}, so features that need a newer format \
+                 are unavailable (in format 1, the Raft log is not being purged either)",
+                status.format
+            ),
+            "start all nodes on the new version, take a backup, and run `pushrail cluster raise-format`",
+        );
+    }
+}
+
+fn check_size(report: &mut DoctorReport, status: &ClusterStatusResponse) {
     if status.members.len() == 1 {
         report.add_warning(
             "the cluster is a single node, so it is unavailable while that node is down, and its data has no other copy",
@@ -200,20 +211,10 @@ fn check_cluster(report: &mut DoctorReport, status: &ClusterStatusResponse) {
             "add nodes with `pushrail cluster add`",
         );
     }
-    if status.members.iter().any(|member| member.format > status.format) {
-        report.add_warning(
-            format!(
-                "an upgrade is unfinished: the data format is still {}, so features that need a newer format \
-                 are unavailable (in format 1, the Raft log is not being purged either)",
-                status.format
-            ),
-            "start all nodes on the new version, take a backup, and run `pushrail cluster raise-format`",
-        );
-    }
 }
 
-fn check_member(report: &mut DoctorReport, member: &Member) {
-    let node = member_node_id(member);
+fn check_member(report: &mut DoctorReport, member: &Member, members: &[Member]) {
+    let node = member.node_id();
     if let (Some(free), Some(reserve)) = (member.disk_free_bytes, member.disk_reserve_bytes) {
         let problem = format!(
             "node {node} has {} of free disk space, and its reserve is {} (the minimum that it must keep free)",
@@ -226,7 +227,13 @@ fn check_member(report: &mut DoctorReport, member: &Member) {
             report.add_warning(problem, MORE_SPACE);
         }
     }
-    if member.live == Some(false) && member.copying.is_none() {
+    // Without a leader, only the other members' links show that a node is down.
+    let is_probed = members.iter().any(|other| other.link_to(node).is_some());
+    let is_silent = member
+        .live
+        .map_or(is_probed && !member.is_running(members), |live| !live);
+    let is_explained = health::explains_absence(member, members);
+    if is_silent && !is_explained && member.copying.is_none() {
         return report.add_error(
             format!("node {node} is not responding"),
             format!(
@@ -235,6 +242,7 @@ fn check_member(report: &mut DoctorReport, member: &Member) {
             ),
         );
     }
+    let should_work = member.live == Some(true) && !is_explained;
     if member.copying.is_some() || member.joining || member.removing {
         report.add_warning(
             format!(
@@ -243,7 +251,7 @@ fn check_member(report: &mut DoctorReport, member: &Member) {
             ),
             "wait; `pushrail cluster status` shows its progress",
         );
-    } else if member.live == Some(true) && member.lag_entries > LAG_ENTRIES_MAX {
+    } else if should_work && member.lag_entries > LAG_ENTRIES_MAX {
         report.add_warning(
             format!(
                 "node {node} is {} entries behind in the Raft log",
@@ -251,10 +259,10 @@ fn check_member(report: &mut DoctorReport, member: &Member) {
             ),
             "if this persists, check its disk, its load and its network",
         );
-    } else if member.live == Some(true) && member.lease_remaining.is_none() {
+    } else if should_work && member.lease_remaining.is_none() {
         report.add_warning(
             format!("node {node} has no lease from the leader, so it is not delivering events"),
-            "if this persists, check that the leader can reach this node's peer address",
+            "if this persists, check its disk, its load and its connection to the leader",
         );
     }
     if member.drained {

@@ -49,6 +49,11 @@ impl DoctorReport {
         });
     }
 
+    /// Returns the problems without their remedies, errors first.
+    pub(crate) fn problems(&self) -> impl Iterator<Item = &str> {
+        self.findings.iter().map(|finding| finding.problem.as_str())
+    }
+
     pub(super) fn error_count(&self) -> usize {
         self.findings
             .iter()
@@ -84,11 +89,7 @@ impl DoctorReport {
         CommandOutput {
             text,
             json: json!({ "healthy": self.error_count() == 0, "facts": facts, "findings": self.findings }),
-            names: self
-                .findings
-                .iter()
-                .map(|finding| finding.problem.clone())
-                .collect(),
+            names: self.problems().map(str::to_owned).collect(),
         }
     }
 }
