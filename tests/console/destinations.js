@@ -11,6 +11,7 @@ async function testWithShownSecret(page, hook) {
   const secret = await page.evaluate(() => navigator.clipboard.readText());
   await press(page, "Send test event");
   await sees(page, "The test event was delivered");
+  assert.match(await page.content(), /sent by node \d/);
   const { headers, body } = hook.requests.at(-1);
   const mac = createHmac("sha256", Buffer.from(secret.replace("whsec_", ""), "base64"));
   assert.equal(

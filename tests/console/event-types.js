@@ -38,6 +38,7 @@ scenario("a customer reads about an event type and sends its example", async (pa
     await inspectPortal(portal, "event-type");
     await press(portal, "Send test event");
     await sees(portal, "The test event was delivered");
+    assert.doesNotMatch(await portal.content(), /sent by node/);
     assert.deepEqual(JSON.parse(hook.requests.at(-1).body), example);
 
     await field(portal, "Test event type").fill("parcel.lost");

@@ -1,5 +1,6 @@
-//! The cluster page, which lists the nodes and shows the leader and any nodes that lag behind.
+//! The cluster page, which lists the nodes and shows the leader and any nodes that have a fault.
 
+use pushrail_api::member_health::broken_links;
 use pushrail_api::v1::{ClusterStatusRequest, ClusterStatusResponse, Member};
 
 use crate::page_layout::PageResult;
@@ -22,7 +23,15 @@ const COLUMNS: &[(&str, &str)] = &[
 
 pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
     let status = request.call(ClusterStatusRequest {}).await?;
+    let own = status
+        .members
+        .iter()
+        .find(|member| member.node_id() == status.answering_node);
     let (leader, warning) = match status.leader_node {
+        0 if own.and_then(Member::withdrawn).is_some() => (
+            "unknown".to_owned(),
+            "This node has withdrawn because of a fault. Open the console on another node.".to_owned(),
+        ),
         0 => (
             "none".to_owned(),
             "The cluster has no leader, so no events are accepted or delivered.".to_owned(),
@@ -40,9 +49,13 @@ pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
         ("Raft log on this node", display::format_bytes(status.log_bytes)),
     ];
     let metrics = HeadlineMetrics(metrics.map(|(name, value)| (name, value, String::new())).into());
-    let table = Table::new(COLUMNS, status.members.iter().map(member_row))
-        .with_empty_message("Nodes appear here after the cluster is initialized. For instructions, run:")
-        .with_empty_command("pushrail cluster init --help".to_owned());
+    let broken = broken_links(&status.members);
+    let table = Table::new(
+        COLUMNS,
+        status.members.iter().map(|member| member_row(member, &broken)),
+    )
+    .with_empty_message("Nodes appear here after the cluster is initialized. For instructions, run:")
+    .with_empty_command("pushrail cluster init --help".to_owned());
     ListPage {
         title: "Cluster",
         warning,
@@ -65,7 +78,20 @@ fn cluster_warning(status: &ClusterStatusResponse) -> String {
     }
 }
 
-fn member_row(member: &Member) -> Row {
+/// Describes a member's fault, or else its broken links.
+fn describe_fault(member: &Member, broken: &[(u64, u64)]) -> Option<String> {
+    if let Some(fault) = member.withdrawn() {
+        return Some(format!("withdrawn: {}", fault.summary()));
+    }
+    if let Some(fault) = member.fault() {
+        return Some(fault.summary().to_owned());
+    }
+    let own = broken.iter().filter(|(from, _)| *from == member.node_id());
+    let nodes: Vec<String> = own.map(|(_, to)| format!("node {to}")).collect();
+    (!nodes.is_empty()).then(|| format!("cannot reach {}", nodes.join(", ")))
+}
+
+fn member_row(member: &Member, broken: &[(u64, u64)]) -> Row {
     let addresses = member.addresses.clone().unwrap_or_default();
     let state = match (member.live, member.copying) {
         (None, _) => BadgeStyle::Waiting.badge("unknown"),
@@ -84,6 +110,7 @@ fn member_row(member: &Member) -> Row {
         _ if member.leader => BadgeStyle::Delivered.badge("leader"),
         _ => BadgeStyle::Delivered.badge("follower"),
     };
+    let state = describe_fault(member, broken).map_or(state, |fault| BadgeStyle::Dead.badge(fault));
     Row::new([
         Cell::text(addresses.node),
         Cell::State(state),

@@ -284,12 +284,17 @@ pub(super) fn describe_test_result(test: TestDestinationResponse) -> (StatusBadg
             &response.excerpt,
         )
     });
+    let mut took = display::format_duration(test.took);
+    // The portal removes the node's ID, which customers must not see.
+    if test.node != 0 {
+        took.push_str(&format!(", sent by node {}", test.node));
+    }
     (
         state,
         ExchangeView {
             sent: sent.unwrap_or_default(),
             response: response.unwrap_or(test.detail),
-            took: display::format_duration(test.took),
+            took,
         },
     )
 }
