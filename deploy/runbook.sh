@@ -140,17 +140,26 @@ wait_ready() {
   done
 }
 
-# others_ready N: exits unless all other nodes are ready, so that node N can be stopped safely.
+# others_ready N: exits unless all other nodes are ready, healthy and connected to each other, so that node N can be
+# stopped safely. Node N itself may be broken.
 others_ready() {
-  local n
+  local n why
+  [ "$(nodes)" != "$1" ] || return 0
   for n in $(nodes); do
     [ "$n" != "$1" ] || continue
     # Allow time for an election.
     for _ in {1..6}; do
-      readiness "$n" >/dev/null && continue 2
+      why=$(readiness "$n") && continue 2
       sleep 0.5
     done
+    echo "$why" >&2
     stop "node $n is not ready, so it is not safe to stop node $1"
+  done
+  # Allow time for the nodes to report to a new leader.
+  local deadline=$((SECONDS + 10))
+  until why=$(pushrail doctor --before-stopping "$1" 2>&1); do
+    [ $SECONDS -lt $deadline ] || { echo "$why" >&2; stop "it is not safe to stop node $1"; }
+    sleep 0.5
   done
 }
 
@@ -162,7 +171,7 @@ no_majority() {
   done
 }
 
-# restart N: restarts node N if all other nodes are ready, and waits until it is ready again.
+# restart N: restarts node N if that is safe, and waits until it is ready again.
 restart() {
   others_ready "$1"
   on "$1" 'systemctl restart pushrail'
@@ -237,6 +246,15 @@ wait_reencrypted() {
 metrics() {
   sed 's/^/authorization: Bearer /' admin.key |
     curl -sSf --max-time 5 --cacert certs/ca.crt --header @- "https://$(host "$1"):7402/metrics"
+}
+
+# show_metrics PATTERN: prints the matching metrics of each node, unless they are 0. This works without a leader.
+show_metrics() {
+  local n
+  for n in $(nodes); do
+    echo "node $n"
+    metrics "$n" | sed -nE "/ 0$/d; /^pushrail_($1)/s/^/  /p" || true
+  done
 }
 
 [ -d nodes ] || stop "$PWD is not a cluster directory"

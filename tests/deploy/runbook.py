@@ -4,6 +4,7 @@ Each simulated machine has a fresh Debian with systemd and ssh. Pushrail is inst
 can see the source checkout.
 """
 
+import json
 import os
 import shlex
 import shutil
@@ -23,6 +24,7 @@ ROTATION, LEAK = "Rotate the key ring", "Leaked administrator's key"
 GROWTH = "Grow a single node"
 # backups.py runs the blocks under this heading.
 S3 = "Backups in S3"
+HALF_BROKEN, BROKEN_NETWORK = "A node is half-broken", "The network is slow or broken"
 AWAITS_RESUME = 'ALERTS{alertname="PushrailAwaitsResume", alertstate="firing"}'
 
 
@@ -203,6 +205,25 @@ def check_the_cluster(book: Runbook) -> None:
     assert "acme" in book.paste("Check the cluster", 1)
 
 
+def broken_link(book: Runbook) -> None:
+    status = json.loads(book.pushrail("cluster status -o json"))
+    leader = status["leader_node"] or 1
+    first, second = sorted({1, 4, 5} - {leader})
+
+    def isolate(state: str) -> None:
+        """Isolated ports of a bridge can reach all ports except each other."""
+        for number in (first, second):
+            run("bridge", "link", "set", "dev", f"port{book.servers[number].number}", "isolated", state)
+
+    isolate("on")
+    eventually("the link is shown", lambda: f'unreachable{{peer="{second}"}} 1' in book.paste(BROKEN_NETWORK))
+    assert "pushrail_raft_sync_delay_seconds" in book.paste(HALF_BROKEN)
+    assert f"not safe to stop node {leader}" in fails(lambda: book.paste(HALF_BROKEN, 1, str(leader)))
+    isolate("off")
+    eventually("the link works", lambda: book.pushrail("doctor"))
+    book.paste(HALF_BROKEN, 1, str(first))
+
+
 def backup(book: Runbook) -> None:
     # A backup does not need the administrator's key.
     book.admin.shell(f"cd {FOLDER}; mv admin.key admin.away")
@@ -227,9 +248,13 @@ def lost_majority(book: Runbook) -> None:
     eventually("the leases end", lambda: book.admin.shell(f"cd {FOLDER}; . {STEPS}; no_majority; echo none"))
     assert "active (running)" in fails(lambda: book.paste("Check the cluster"))
 
+    eventually("the links are shown", lambda: 'unreachable{peer="5"} 1' in book.paste(BROKEN_NETWORK))
+
     assert "no node is ready" in fails(lambda: book.paste("Replace a node", answers="4\n7 host-4.test"))
     assert "node 5 failed to start" in book.paste("Lost majority")
-    assert "log_term" in book.paste("Lost majority", 1, "1 4")
+    # Both survivors and the backup show their position.
+    facts = [line.split()[0] for line in book.paste("Lost majority", 1, "1 4").splitlines() if line.startswith("log_")]
+    assert facts == ["log_term", "log_leader", "log_index"] * 3, facts
     book.paste("Lost majority", 2, "4 1")
     book.paste("Add a node", answers=f"7 {book.new_hosts(7)}")
     assert "shop" in book.paste("Complete a restored cluster")
@@ -292,6 +317,7 @@ SECTIONS: list[Callable[[Runbook], None]] = [
     upgrade,
     full_disk,
     check_the_cluster,
+    broken_link,
     backup,
     lost_majority,
     restore,

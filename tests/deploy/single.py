@@ -100,7 +100,7 @@ def grow(book: Runbook) -> None:
     book.check_members(1, 2, 3)
     customer.hosts = book.hosts
     customer.check_protected(book.admin.path(f"{FOLDER}/admin.key").read_text())
-    assert json.loads(book.pushrail("doctor -o json"))["findings"] == []
+    eventually("doctor finds nothing", lambda: json.loads(book.pushrail("doctor -o json"))["findings"] == [])
     assert first.shell("ls /etc/pushrail/secrets") == "ca.crt\ncredential-keys\nnode.crt\nnode.key\n"
     assert not first.path(SECRETS).exists()
 
