@@ -11,6 +11,7 @@ pub(crate) mod idle;
 pub(crate) mod lookups;
 mod open_files;
 pub mod proxy;
+pub mod reachability;
 pub(crate) mod records;
 pub(crate) mod relay;
 pub(crate) mod resolver;
@@ -45,6 +46,7 @@ use crate::net::connect::{ConnectError, RemoteAddress, TcpConnector};
 use crate::net::connector::HttpConnector;
 use crate::net::guard::{AddressGuard, AmbiguousNetwork};
 use crate::net::proxy::EgressProxy;
+use crate::net::reachability::{ConnectionObserver, Reachability};
 use crate::net::relay::DriverRelay;
 use crate::net::relay::calls::RelayClient;
 use crate::net::resolver::{GuardedResolver, ResolveError};
@@ -174,6 +176,7 @@ impl OutboundNetwork {
             limit: config.connect_timeout,
             tcp_user_timeout: config.total_timeout,
             silent: SilentAddresses::default(),
+            observer: None,
         };
         let tls = tls_config(config.extra_roots.clone()).map_err(NetError::Tls)?;
         let streams = StreamConnector {
@@ -254,6 +257,22 @@ impl OutboundNetwork {
             identity: Some(identity),
             ..self.clone()
         }
+    }
+
+    /// Returns a copy that reports each new connection to `observer`.
+    #[must_use]
+    pub fn with_observer(mut self, observer: ConnectionObserver) -> Self {
+        self.streams.tcp_connector.observer = Some(observer);
+        self.connector = self
+            .connector
+            .with_tls(self.streams.tcp_connector.clone(), &self.streams.tls);
+        self
+    }
+
+    /// Opens a TCP connection as an attempt would, and closes it without sending anything. Returns `None` if the
+    /// host's addresses are blocked.
+    pub async fn check_reachability(&self, host: &str, port: u16) -> Option<Reachability> {
+        self.streams.tcp_connector.check_reachability(host, port).await
     }
 
     /// Returns the tenant's identity. There is none if a destination is opened only to validate it.

@@ -19,6 +19,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::net::proxy::{EgressProxy, TunnelError};
+use crate::net::reachability::{ConnectionObserver, Reachability};
 use crate::net::resolver::{GuardedResolver, ResolveError};
 use crate::net::silent::{SilentAddresses, TrackedTcpStream};
 
@@ -66,6 +67,7 @@ pub(crate) struct TcpConnector {
     /// A connection is closed if its peer accepts no data for this long.
     pub(crate) tcp_user_timeout: Duration,
     pub(crate) silent: SilentAddresses,
+    pub(crate) observer: Option<ConnectionObserver>,
 }
 
 impl TcpConnector {
@@ -79,13 +81,18 @@ impl TcpConnector {
         deadline: Instant,
         handshake: impl Fn(TrackedTcpStream, String) -> F,
     ) -> Result<Result<T, E>, ConnectError> {
-        let timed_out = |_| ConnectError::TimedOut(self.limit);
-        let found = timeout_at(deadline, self.resolver.resolve_allowed(host)).await;
-        let mut left = interleave_address_families(&found.map_err(timed_out)??, port);
-        self.silent.sort_silent_last(&mut left);
+        let report = |reachability| {
+            if let (Some(observer), Some(reachability)) = (&self.observer, reachability) {
+                observer(host, port, reachability);
+            }
+        };
+        let found = self.resolve(host, port, deadline).await;
+        let mut left = found.inspect_err(|error| report(Reachability::from_lookup_error(error)))?;
         let silent = (left.len() > 1).then_some(&self.silent);
         let first = timeout_at(deadline, self.connect(&mut left, silent, deadline)).await;
-        let (tcp, remote) = first.map_err(timed_out)??;
+        let first = first.unwrap_or(Err(ConnectError::TimedOut(self.limit)));
+        report(Some(Reachability::from_connection(&first)));
+        let (tcp, remote) = first?;
         let mut handshakes = FuturesUnordered::new();
         handshakes.push(handshake(tcp, remote));
         loop {
@@ -101,6 +108,35 @@ impl TcpConnector {
                 Ok((tcp, remote)) = next, if has_more => handshakes.push(handshake(tcp, remote)),
             }
         }
+    }
+
+    /// Connects to a host and closes the connection. The address is not recorded as silent.
+    pub(crate) async fn check_reachability(&self, host: &str, port: u16) -> Option<Reachability> {
+        let deadline = Instant::now() + self.limit;
+        let mut addresses = match self.resolve(host, port, deadline).await {
+            Ok(addresses) => addresses,
+            Err(error) => return Reachability::from_lookup_error(&error),
+        };
+        let result = timeout_at(deadline, self.connect(&mut addresses, None, deadline)).await;
+        Some(
+            result
+                .as_ref()
+                .map_or(Reachability::Unreachable, Reachability::from_connection),
+        )
+    }
+
+    /// Returns a host's allowed addresses in the order in which they are tried.
+    async fn resolve(
+        &self,
+        host: &str,
+        port: u16,
+        deadline: Instant,
+    ) -> Result<Vec<SocketAddr>, ConnectError> {
+        let found = timeout_at(deadline, self.resolver.resolve_allowed(host)).await;
+        let found = found.map_err(|_| ConnectError::TimedOut(self.limit))??;
+        let mut addresses = interleave_address_families(&found, port);
+        self.silent.sort_silent_last(&mut addresses);
+        Ok(addresses)
     }
 
     /// Connects to one of these addresses, and removes it from the list.
