@@ -20,6 +20,7 @@ pub mod health;
 pub mod jobs;
 pub mod members;
 pub mod notices;
+pub mod outbound;
 pub mod page;
 pub mod portal;
 pub mod quota;

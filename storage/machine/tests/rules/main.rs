@@ -23,6 +23,7 @@ mod lists;
 mod members;
 mod notices;
 mod ordering;
+mod outbound;
 mod payloads;
 mod portal;
 mod properties;
