@@ -44,6 +44,7 @@ pub(crate) mod link_cache;
 mod load;
 mod message;
 mod order;
+pub(crate) mod outbound;
 mod outgoing;
 mod owned_shards;
 mod queue;
@@ -114,6 +115,7 @@ impl DeliveryHandle {
             replica,
             scripts,
             keyring: Arc::clone(&links.keyring),
+            endpoints: links.endpoints.clone(),
             attempt_timeout: config.attempt_timeout,
         };
         let bounds = QueueLimits {

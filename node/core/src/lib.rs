@@ -26,6 +26,7 @@ mod readiness;
 pub mod serve;
 pub mod shards;
 pub mod sign_on;
+mod state_reader;
 pub mod telemetry;
 mod text_file;
 pub mod traces;

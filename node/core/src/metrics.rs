@@ -23,6 +23,8 @@ pub const ATTEMPT_DURATION_SECONDS: &str = "pushrail_attempt_duration_seconds";
 pub const BACKUP_TIMESTAMP_SECONDS: &str = "pushrail_backup_timestamp_seconds";
 /// 1 while a restored cluster waits to be resumed, else 0.
 pub const AWAITS_RESUME: &str = "pushrail_awaits_resume";
+/// 1 on the leader while automatic disabling is paused, else 0.
+pub const AUTO_DISABLE_PAUSED: &str = "pushrail_auto_disable_paused";
 /// Retries that were scheduled.
 pub const RETRIES_SCHEDULED_TOTAL: &str = "pushrail_retries_scheduled_total";
 /// The time from receiving a publish request on this node to acknowledging it.

@@ -31,6 +31,8 @@ use crate::config::egress::EgressError;
 use crate::console_backend::ConsoleBackend;
 use crate::delivery::DeliveryHandle;
 use crate::delivery::link_cache::LinkCache;
+use crate::delivery::outbound;
+use crate::delivery::outbound::endpoints::EndpointTable;
 use crate::http;
 use crate::keyring::{Keyring, KeyringError};
 use crate::operations::destination_test::DestinationTester;
@@ -201,10 +203,16 @@ async fn start_components(config: Config, environment: NodeEnvironment) -> Resul
     }
     let supervisor = TaskSupervisor::default();
     let scripts = ScriptRunner::default();
+    let endpoints = EndpointTable::default();
     let delivery = DeliveryHandle::start(
         config.node_id,
         replica.clone(),
-        LinkCache::new(net.clone(), replica.clone(), Arc::clone(&keyring)),
+        LinkCache::new(
+            net.clone(),
+            endpoints.clone(),
+            replica.clone(),
+            Arc::clone(&keyring),
+        ),
         scripts.clone(),
         &config.delivery,
         &supervisor,
@@ -213,6 +221,10 @@ async fn start_components(config: Config, environment: NodeEnvironment) -> Resul
     let readiness = NodeReadiness::new(replica.clone());
     let clock = Arc::clone(&environment.clock);
     let mut background = spawn_background_tasks(&supervisor, &replica, &keyring, clock);
+    let monitor = outbound::run(replica.clone(), net.clone(), endpoints);
+    background.push(tokio::spawn(
+        supervisor.supervise_fallible("the outbound network monitor", monitor),
+    ));
     let verifying = upkeep::verify::run(replica.clone(), config.state.verify_every);
     background.push(tokio::spawn(
         supervisor.supervise_fallible("the state comparison scheduler", verifying),

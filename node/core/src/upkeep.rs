@@ -10,6 +10,7 @@ mod buckets;
 mod credentials;
 mod dead_letters;
 mod denied;
+mod disable_pause;
 mod event_keys;
 mod events;
 mod expunges;
@@ -37,6 +38,7 @@ use tracing::{debug, info, warn};
 use crate::keyring::Keyring;
 use crate::metrics::RETENTION_DROPPED_TOTAL;
 use crate::telemetry::error_chain;
+use crate::upkeep::disable_pause::DisablePause;
 
 /// How often the leader checks whether retention is due. The check does not read the store.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -51,14 +53,16 @@ const PAUSE_MAX: Duration = Duration::from_millis(100);
 /// Runs the upkeep while this node is the leader, until the future is dropped. Returns only on a fatal error, with the
 /// reason. The node must then stop.
 pub(crate) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
+    let pause = DisablePause::new();
     tokio::select! {
-        reason = run_retention(replica.clone()) => reason,
+        reason = run_retention(replica.clone(), &pause) => reason,
+        never = pause.watch(&replica) => match never {},
         // Changes to settings are completed independently of the hourly retention run.
-        reason = settings::run(replica, keyring) => reason,
+        reason = settings::run(replica.clone(), keyring) => reason,
     }
 }
 
-async fn run_retention(replica: Replica) -> String {
+async fn run_retention(replica: Replica, pause: &DisablePause) -> String {
     let mut last_run = LastRetentionRun::default();
     let mut repeat_at = Instant::now();
     loop {
@@ -79,7 +83,7 @@ async fn run_retention(replica: Replica) -> String {
         if !due.any || replica.is_awaiting_resume() {
             continue;
         }
-        match apply_retention(&replica, leadership.term, now, due.daily).await {
+        match apply_retention(&replica, pause, leadership.term, now, due.daily).await {
             Ok(()) => last_run = LastRetentionRun::new(leadership.term, now),
             Err(RetentionError::Rejected) => debug!("a retention command was not accepted; retrying"),
             Err(RetentionError::Store(error)) => return error_chain(&error),
@@ -139,6 +143,7 @@ impl From<StoreError> for RetentionError {
 
 async fn apply_retention(
     replica: &Replica,
+    pause: &DisablePause,
     term: u64,
     now: Timestamp,
     include_daily: bool,
@@ -150,7 +155,7 @@ async fn apply_retention(
         tenants: Arc::new(Vec::new()),
     };
     retention.tenants = Arc::new(retention.query(|_, read, _| tenant_retentions(read)).await?);
-    auto_disable::disable_failing(&retention).await?;
+    auto_disable::disable_failing(&retention, pause).await?;
     auto_disable::dead_letter_held_deliveries(&retention).await?;
     let dead_letters = dead_letters::expire(&retention).await?;
     let buckets = buckets::delete_expired(&retention).await?;

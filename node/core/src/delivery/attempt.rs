@@ -31,6 +31,7 @@ use crate::delivery::fence::FenceGuard;
 use crate::delivery::link_cache::OpenLink;
 use crate::delivery::message::ReturnedDelivery;
 use crate::delivery::order;
+use crate::delivery::outbound::endpoints::EndpointTable;
 use crate::delivery::outgoing::{self, OutgoingContent, WithholdReason};
 use crate::delivery::refilter;
 use crate::delivery::unknown_code;
@@ -48,6 +49,7 @@ pub(crate) struct AttemptContext {
     pub(crate) attempt_timeout: Duration,
     pub(crate) scripts: ScriptRunner,
     pub(crate) keyring: Arc<Keyring>,
+    pub(crate) endpoints: EndpointTable,
 }
 
 /// The deliveries to send to a destination in one request, and the data that is needed to send them.
@@ -225,6 +227,9 @@ async fn send_batch(
     if reply.fault == Some(SendFault::Interrupted) {
         let mut returned = sent.iter().map(|(due, _)| return_unsent(due)).collect();
         return (order::enforce_order(&job.due, unsent, &mut returned), returned);
+    }
+    if matches!(reply.fault, Some(SendFault::Timeout | SendFault::Broken)) {
+        context.endpoints.record_lost_request(job.queue);
     }
     let sent_batch = SentBatch {
         sent: sent.iter().map(|(due, _)| *due).collect(),

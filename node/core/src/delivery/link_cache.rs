@@ -15,6 +15,7 @@ use pushrail_model::ids::TenantId;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::replica::Replica;
 
+use crate::delivery::outbound::endpoints::EndpointTable;
 use crate::issuer;
 use crate::keyring::{Keyring, SealError};
 
@@ -25,6 +26,7 @@ const LINKS_MAX: usize = 16_384;
 /// The open links by destination.
 pub(crate) struct LinkCache {
     net: OutboundNetwork,
+    pub(super) endpoints: EndpointTable,
     replica: Replica,
     pub(super) keyring: Arc<Keyring>,
     cached: Mutex<HashMap<QueueKey, CachedLink>>,
@@ -54,9 +56,15 @@ pub(crate) enum OpenLinkResult {
 }
 
 impl LinkCache {
-    pub(crate) fn new(net: OutboundNetwork, replica: Replica, keyring: Arc<Keyring>) -> Self {
+    pub(crate) fn new(
+        net: OutboundNetwork,
+        endpoints: EndpointTable,
+        replica: Replica,
+        keyring: Arc<Keyring>,
+    ) -> Self {
         Self {
             net,
+            endpoints,
             replica,
             keyring,
             cached: Mutex::new(HashMap::new()),
@@ -93,6 +101,7 @@ impl LinkCache {
             &self.keyring,
             (partition, queue.tenant),
         );
+        let net = net.with_observer(self.endpoints.observer(self.replica.clone(), queue, destination));
         let link = match registry::open_with_previous_credentials(&spec, &previous, &net) {
             Ok(link) => link,
             Err(invalid) => return Ok(OpenLinkResult::Invalid(invalid)),

@@ -9,6 +9,8 @@ use pushrail_model::units::format_duration;
 use tracing::info;
 
 use crate::convert;
+use crate::delivery::outbound::sample::earliest_onset;
+use crate::upkeep::disable_pause::DisablePause;
 use crate::upkeep::{RetentionError, RetentionRun};
 
 /// The actor name under which the change log records that a destination was disabled. The records have no client
@@ -16,10 +18,14 @@ use crate::upkeep::{RetentionError, RetentionRun};
 const ACTOR: &str = "pushrail";
 
 /// Disables the destinations whose attempts have all failed for their configured period.
-pub(super) async fn disable_failing(retention: &RetentionRun) -> Result<(), RetentionError> {
-    let found = retention
-        .query(|_, read, now| failing::find_to_disable(read, now))
+pub(super) async fn disable_failing(
+    retention: &RetentionRun,
+    pause: &DisablePause,
+) -> Result<(), RetentionError> {
+    let (mut found, onset) = retention
+        .query(|_, read, now| Ok((failing::find_to_disable(read, now)?, earliest_onset(read, now)?)))
         .await?;
+    pause.remove_spared(&mut found, onset, retention.now);
     for failing in found {
         let last = failing
             .last

@@ -21,7 +21,7 @@ use tracing::{debug, info};
 
 use crate::keyring::{Keyring, SealError};
 use crate::metrics::CREDENTIALS_SEALED_ANEW_TOTAL;
-use crate::upkeep::settings::read_state;
+use crate::state_reader::read_state;
 
 /// The number of rows per round. At this rate, scanning 100,000 destinations takes about half a minute.
 const ROWS_PER_ROUND: usize = 1000;

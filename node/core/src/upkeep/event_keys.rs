@@ -8,7 +8,7 @@ use pushrail_raft::replica::Replica;
 use tracing::debug;
 
 use crate::keyring::Keyring;
-use crate::upkeep::settings::read_state;
+use crate::state_reader::read_state;
 
 /// Checks the next page of keys after `after`, and advances `after`. An error means that the node cannot read its
 /// state.

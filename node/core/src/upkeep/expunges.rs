@@ -5,7 +5,7 @@ use pushrail_machine::query::expunges;
 use pushrail_model::response::Response;
 use pushrail_raft::replica::Replica;
 
-use crate::upkeep::settings::read_state;
+use crate::state_reader::read_state;
 
 /// The maximum number of steps per round, so that other work is not starved.
 const STEPS_PER_ROUND: usize = 16;

@@ -9,7 +9,7 @@ use pushrail_model::response::Response;
 use pushrail_raft::replica::Replica;
 use tracing::{debug, info, warn};
 
-use crate::upkeep::settings::read_state;
+use crate::state_reader::read_state;
 
 /// The maximum number of steps per round, so that other work is not starved.
 const STEPS_PER_ROUND: usize = 32;

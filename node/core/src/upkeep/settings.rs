@@ -4,12 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pushrail_machine::store::StoreError;
 use pushrail_raft::replica::Replica;
-use pushrail_raft::state::view::StateView;
 
 use crate::keyring::Keyring;
-use crate::telemetry::error_chain;
 use crate::upkeep::credentials::CredentialRewrapper;
 use crate::upkeep::{event_keys, expunges, removals, signing_keys};
 
@@ -37,18 +34,5 @@ pub(super) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
         if let Err(reason) = done.await {
             return reason;
         }
-    }
-}
-
-/// Reads this node's current state on a blocking thread.
-pub(super) async fn read_state<T: Send + 'static>(
-    replica: &Replica,
-    query: impl FnOnce(&StateView) -> Result<T, StoreError> + Send + 'static,
-) -> Result<T, String> {
-    let view = replica.view();
-    match tokio::task::spawn_blocking(move || query(&view)).await {
-        Ok(Ok(value)) => Ok(value),
-        Ok(Err(error)) => Err(error_chain(&error)),
-        Err(error) => Err(error.to_string()),
     }
 }

@@ -8,7 +8,7 @@ use pushrail_raft::replica::Replica;
 use tracing::debug;
 
 use crate::keyring::Keyring;
-use crate::upkeep::settings::read_state;
+use crate::state_reader::read_state;
 
 /// Checks the issuer's keys. An error means that the node cannot read its state.
 pub(super) async fn reseal_and_prune(replica: &Replica, term: u64, keyring: &Keyring) -> Result<(), String> {
