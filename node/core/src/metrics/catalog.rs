@@ -3,14 +3,14 @@
 use pushrail_raft::metrics as raft;
 
 use super::{
-    ATTEMPT_DURATION_SECONDS, ATTEMPTS_IN_FLIGHT, ATTEMPTS_TOTAL, AWAITS_RESUME, BACKUP_TIMESTAMP_SECONDS,
-    BUILD_INFO, CERTIFICATE_END_TIMESTAMP_SECONDS, CREDENTIALS, CREDENTIALS_SEALED_ANEW_TOTAL, DEAD_LETTERS,
-    DELIVERIES_TOTAL, DENIED_TOTAL, OLDEST_PENDING_AGE_SECONDS, PENDING, PUBLISH_ACK_DURATION_SECONDS,
-    PUBLISH_ACKNOWLEDGED_TOTAL, PUBLISH_REJECTED_TOTAL, PUBLISH_TO_RECEIVER_SECONDS, RETENTION_DROPPED_TOTAL,
-    RETRIES_SCHEDULED_TOTAL, ROCKSDB_BACKGROUND_ERRORS, ROCKSDB_BACKGROUND_JOBS, ROCKSDB_BLOB_BYTES,
-    ROCKSDB_CACHE_BYTES, ROCKSDB_COMPACTION_PENDING_BYTES, ROCKSDB_LEVEL_FILES, ROCKSDB_LEVEL0_FILES,
-    ROCKSDB_MEMTABLE_BYTES, ROCKSDB_TABLE_BYTES, ROCKSDB_WRITES_STALLED, SHARDS_OWNED, TRACE_SPANS_TOTAL,
-    UNRECORDED,
+    ATTEMPT_DURATION_SECONDS, ATTEMPTS_IN_FLIGHT, ATTEMPTS_TOTAL, AUTO_DISABLE_PAUSED, AWAITS_RESUME,
+    BACKUP_TIMESTAMP_SECONDS, BUILD_INFO, CERTIFICATE_END_TIMESTAMP_SECONDS, CREDENTIALS,
+    CREDENTIALS_SEALED_ANEW_TOTAL, DEAD_LETTERS, DELIVERIES_TOTAL, DENIED_TOTAL, OLDEST_PENDING_AGE_SECONDS,
+    PENDING, PUBLISH_ACK_DURATION_SECONDS, PUBLISH_ACKNOWLEDGED_TOTAL, PUBLISH_REJECTED_TOTAL,
+    PUBLISH_TO_RECEIVER_SECONDS, RETENTION_DROPPED_TOTAL, RETRIES_SCHEDULED_TOTAL, ROCKSDB_BACKGROUND_ERRORS,
+    ROCKSDB_BACKGROUND_JOBS, ROCKSDB_BLOB_BYTES, ROCKSDB_CACHE_BYTES, ROCKSDB_COMPACTION_PENDING_BYTES,
+    ROCKSDB_LEVEL_FILES, ROCKSDB_LEVEL0_FILES, ROCKSDB_MEMTABLE_BYTES, ROCKSDB_TABLE_BYTES,
+    ROCKSDB_WRITES_STALLED, SHARDS_OWNED, TRACE_SPANS_TOTAL, UNRECORDED,
 };
 use crate::telemetry::LOG_LINES_DROPPED_TOTAL;
 
@@ -180,6 +180,56 @@ pub const ALL: &[MetricSpec] = &[
         "1 if this node is drained (taken out of service until it is resumed or restarted), otherwise 0.",
     ),
     metric(
+        raft::NODE_FAULT,
+        MetricType::Gauge,
+        &["cause"],
+        "1 while this node has a fault, otherwise 0. `cause` is `sync_stalled`, `apply_stalled`, `lagging` or \
+         `outbound_network`.",
+    ),
+    metric(
+        raft::NODE_WITHDRAWN,
+        MetricType::Gauge,
+        &["cause"],
+        "1 while this node has given up its work because of a fault, otherwise 0. It stays 1 for up to five minutes \
+         after the fault has ended.",
+    ),
+    metric(
+        raft::RAFT_SYNC_DELAY_SECONDS,
+        MetricType::Gauge,
+        &[],
+        "The longest sync of the Raft log in the last few seconds, including a sync that has not finished.",
+    ),
+    metric(
+        raft::RAFT_APPLIED_LAG_SECONDS,
+        MetricType::Gauge,
+        &[],
+        "The longest time in the last few seconds from the leader committing an entry to this node applying it.",
+    ),
+    metric(
+        raft::PEER_UNREACHABLE,
+        MetricType::Gauge,
+        &["peer"],
+        "1 while the member with the ID `peer` does not respond to this node, otherwise 0.",
+    ),
+    metric(
+        raft::PEER_ROUND_TRIP_SECONDS,
+        MetricType::Gauge,
+        &["peer"],
+        "Round-trip time from this node to another member. 0 while that member does not respond.",
+    ),
+    metric(
+        raft::MEMBERS,
+        MetricType::Gauge,
+        &[],
+        "Members of the cluster, as this node knows them.",
+    ),
+    metric(
+        raft::MEMBERS_LIVE,
+        MetricType::Gauge,
+        &[],
+        "Members that respond to this node, including the node itself.",
+    ),
+    metric(
         raft::CLOCK_OFFSET_SECONDS,
         MetricType::Gauge,
         &["node"],
@@ -217,7 +267,7 @@ pub const ALL: &[MetricSpec] = &[
         raft::RAFT_APPLIED_LAG_ENTRIES,
         MetricType::Gauge,
         &[],
-        "Committed log entries that this node has not applied yet.",
+        "Log entries that the leader has committed and this node has not applied yet.",
     ),
     metric(
         raft::RAFT_LOG_BYTES,
@@ -392,6 +442,12 @@ pub const ALL: &[MetricSpec] = &[
         &[],
         "When the last backup from this node was stored, as a Unix timestamp. 0 if there was none since the node \
          started.",
+    ),
+    metric(
+        AUTO_DISABLE_PAUSED,
+        MetricType::Gauge,
+        &[],
+        "1 on the leader while automatic disabling is paused because nodes cannot connect to destinations, otherwise 0.",
     ),
     metric(
         AWAITS_RESUME,

@@ -20,6 +20,7 @@ fn metric_names_are_valid_and_unique() {
         );
         let labels = [
             "kind", "outcome", "class", "cause", "reason", "level", "version", "node", "state", "what",
+            "peer",
         ];
         assert!(metric.labels.iter().all(|label| labels.contains(label)));
     }
