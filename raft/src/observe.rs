@@ -221,9 +221,11 @@ impl RaftMonitor {
 
     fn record_metrics(&self, core: &RaftMetrics<TypeConfig>) {
         let applied = self.state.applied_index();
+        // The Raft core publishes a later vote only once it is synced, which a hung disk prevents.
+        let is_deposed = self.log.vote() > Some(core.vote);
         set_gauge(
             metrics::RAFT_IS_LEADER,
-            u64::from(core.state == ServerState::Leader),
+            u64::from(core.state == ServerState::Leader && !is_deposed),
         );
         set_gauge(metrics::RAFT_TERM, core.current_term);
         let (log_bytes, log_entries) = self.log.size();

@@ -2,8 +2,15 @@
 
 use std::cell::Cell;
 use std::io;
+use std::sync::{Arc, LazyLock};
 
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
+
+/// Half of the threads that Tokio starts for blocking work. Once all are taken, `wait_for_disk` has no effect.
+const DISK_READS_MAX: usize = 256;
+
+/// Each running call of `wait_for_disk` holds a clone.
+static DISK_READS: LazyLock<Arc<()>> = LazyLock::new(Arc::default);
 
 thread_local! {
     /// Whether this thread belongs to an `OwnedRuntime`.
@@ -15,9 +22,15 @@ thread_local! {
 pub(crate) fn wait_for_disk<T>(read: impl FnOnce() -> T) -> T {
     let is_multi_thread = |runtime: Handle| runtime.runtime_flavor() == RuntimeFlavor::MultiThread;
     if !IS_DEDICATED.get() && Handle::try_current().is_ok_and(is_multi_thread) {
+        let _counted = Arc::clone(&DISK_READS);
         return tokio::task::block_in_place(read);
     }
     read()
+}
+
+/// Whether so many reads are waiting for the disk that the node must accept no more calls.
+pub fn has_too_many_disk_reads() -> bool {
+    Arc::strong_count(&DISK_READS) > DISK_READS_MAX
 }
 
 /// A runtime with its own threads. It can be dropped in async code, which cancels its tasks without waiting for them.

@@ -332,7 +332,7 @@ impl ReplicaComponents {
             peers: Arc::clone(&peers),
             lease: Arc::clone(&lease),
             syncs: Arc::clone(log.stopwatches()),
-            applies: Arc::clone(opened.state.apply_stopwatch()),
+            state_io: Arc::clone(opened.state.stopwatches()),
             progress: state.watch_progress(),
             core: raft.metrics(),
         };

@@ -15,6 +15,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
@@ -66,6 +67,21 @@ pub(crate) struct StoreGeneration {
     pub(crate) store: RocksStore,
 }
 
+/// Times the state's disk operations.
+#[derive(Debug, Default)]
+pub(crate) struct StateStopwatches {
+    apply: Stopwatch,
+    // Times reads of single rows. Deliveries can wait for old payloads while `apply` finds all its rows in memory.
+    read: Stopwatch,
+}
+
+impl StateStopwatches {
+    /// Returns the duration of the longest operation since the last call, including unfinished ones.
+    pub(crate) fn take_longest(&self) -> Duration {
+        self.apply.take_longest().max(self.read.take_longest())
+    }
+}
+
 /// A handle to the state. It is cheap to clone.
 #[derive(Clone)]
 pub(crate) struct StateHandle {
@@ -84,7 +100,7 @@ struct SharedState {
     to_verify: Mutex<Option<pushrail_rocks::StateView>>,
     verify: Notify,
     hints: HintSender,
-    apply_stopwatch: Arc<Stopwatch>,
+    stopwatches: Arc<StateStopwatches>,
 }
 
 impl StateHandle {
@@ -134,16 +150,16 @@ impl StateHandle {
                 to_verify: Mutex::default(),
                 verify: Notify::new(),
                 hints,
-                apply_stopwatch: Arc::default(),
+                stopwatches: Arc::default(),
             }),
         };
         state.remove_leftovers()?;
         Ok(state)
     }
 
-    /// Returns the stopwatch that times each write of the applier.
-    pub(crate) fn apply_stopwatch(&self) -> &Arc<Stopwatch> {
-        &self.shared.apply_stopwatch
+    /// Returns the stopwatches of the state's disk operations.
+    pub(crate) fn stopwatches(&self) -> &Arc<StateStopwatches> {
+        &self.shared.stopwatches
     }
 
     /// Returns a consistent view of everything applied so far.
@@ -352,8 +368,9 @@ struct FailStopView {
 
 impl StoreReader for FailStopView {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.state
-            .fail_on_error(self.rows.get_with(table, key, |read| wait_for_disk(read)))
+        self.state.fail_on_error(self.rows.get_with(table, key, |read| {
+            wait_for_disk(|| self.state.stopwatches().read.time_if_free(read))
+        }))
     }
 
     fn scan(&self, table: Table, range: KeyRange, request: &mut RowVisitor<'_>) -> Result<(), StoreError> {

@@ -32,6 +32,18 @@ impl Stopwatch {
         result
     }
 
+    /// Runs `operation`, and times it unless another thread's operation is being timed.
+    pub(crate) fn time_if_free<T>(&self, operation: impl FnOnce() -> T) -> T {
+        let claimed = self
+            .started
+            .compare_exchange(0, self.now(), Ordering::Relaxed, Ordering::Relaxed);
+        let result = operation();
+        if claimed.is_ok() {
+            self.stop();
+        }
+        result
+    }
+
     /// Marks the start of an operation.
     pub(crate) fn start(&self) {
         self.started.store(self.now(), Ordering::Relaxed);

@@ -3,8 +3,9 @@
 
 use std::time::{Duration, Instant};
 
-use futures::future::{join_all, try_join_all};
-use harness::api_client::{ApiClient, event};
+use futures::FutureExt;
+use futures::future::{join, join_all, pending, try_join_all};
+use harness::api_client::{ApiClient, event, local_consistency};
 use harness::cluster::ClusterOptions;
 use harness::eventually::{assert_holds_for, eventually};
 use harness::http::get;
@@ -199,7 +200,7 @@ async fn shared_stall_withdraws_no_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hung_reads_do_not_block_liveness_probe() {
+async fn node_with_hung_reads_withdraws_and_stays_alive() {
     let mut env = TestEnv::start(ClusterOptions::three_nodes().with_node_faults()).await;
     let tenants: Vec<String> = (0..16).map(|number| format!("tenant-{number}")).collect();
     for tenant in &tenants {
@@ -215,8 +216,14 @@ async fn hung_reads_do_not_block_liveness_probe() {
         .await
         .unwrap();
     }
+    let stored = env
+        .api()
+        .publish(event(&tenants[0], "orders.made", "{}"))
+        .await
+        .unwrap();
     env.wait_until_idle().await;
-    // After a restart, the routes are only on disk. They fill several blocks, so other reads do not load them.
+    // After a restart, the event and the routes are only on disk. The routes fill several blocks, so other reads do not
+    // load them.
     let node = env.cluster.follower().await;
     env.cluster.node(node).terminate(WAIT_TIMEOUT).await;
     env.cluster.restart(node);
@@ -230,13 +237,20 @@ async fn hung_reads_do_not_block_liveness_probe() {
             .iter()
             .map(|tenant| api.publish(event(tenant, "orders.made", "{}"))),
     );
-    let probing = assert_holds_for("the node stays alive", Duration::from_secs(3), || async {
-        let (code, body) = get(address, "/healthz").await?;
-        (code == 200).then_some(()).ok_or(body)
+    let calls = join(
+        calls,
+        api.explain(&tenants[0], &stored.event, local_consistency()),
+    );
+    let probing = eventually("it withdraws and stays alive", WAIT_TIMEOUT, || async {
+        assert_eq!(get(address, "/healthz").await.unwrap().0, 200);
+        let (_, body) = get(address, "/readyz").await?;
+        body.contains("its state on disk stalled")
+            .then_some(())
+            .ok_or(body)
     });
 
     tokio::select! {
-        results = calls => panic!("the calls ended first: {:?}", results[0]),
+        () = calls.then(|_| pending()) => {}
         () = probing => {}
     }
 }

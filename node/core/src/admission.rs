@@ -18,6 +18,7 @@ use pushrail_api::v1::Access;
 use pushrail_api::{NODE_HEADER, shape};
 use pushrail_model::limits::{IMPORT_BYTES_MAX, REQUEST_BYTES_MAX};
 use pushrail_raft::port::ClientConnection;
+use pushrail_raft::runtime::has_too_many_disk_reads;
 use tonic::Status;
 
 use crate::admission::body::{BodyFraming, GRPC_PREFIX_BYTES};
@@ -99,6 +100,10 @@ impl AdmissionControl {
     }
 
     fn authorize(&self, path: &str, request: &Parts) -> Result<AdmittedCaller, Status> {
+        if has_too_many_disk_reads() {
+            let resource = "reads that are waiting for the disk";
+            return Err(status::from_write_error(ApiError::Busy { resource }));
+        }
         let checked = Instant::now();
         let caller = self.guard.authorize(path, request)?;
         Ok(AdmittedCaller { caller, checked })

@@ -19,12 +19,14 @@ use crate::health::{HealthTable, gauges, probe};
 use crate::lease::LeaseTracker;
 use crate::log::flush::SyncStopwatches;
 use crate::peer::connections::PeerRegistry;
-use crate::state::ApplyProgress;
+use crate::state::{ApplyProgress, StateStopwatches};
 use crate::status::health::{Fault, NodeHealth, OutboundStatus};
-use crate::stopwatch::Stopwatch;
 use crate::types::{StoredMembership, TypeConfig};
 
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
+/// The delay that a leader assumes for a peer whose version reports none. Such peers cannot elect a leader if their
+/// disks are slow too, so the leader hands over to them only when it is nearly stuck.
+const ASSUMED_OLD_PEER_DELAY: Duration = Duration::from_secs(2);
 
 /// The task that monitors this node's health. It holds no handle to the log or the state.
 pub(crate) struct HealthMonitor {
@@ -32,7 +34,7 @@ pub(crate) struct HealthMonitor {
     pub(crate) peers: Arc<PeerRegistry>,
     pub(crate) lease: Arc<LeaseTracker>,
     pub(crate) syncs: Arc<SyncStopwatches>,
-    pub(crate) applies: Arc<Stopwatch>,
+    pub(crate) state_io: Arc<StateStopwatches>,
     pub(crate) progress: watch::Receiver<ApplyProgress>,
     pub(crate) core: WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>,
 }
@@ -97,7 +99,7 @@ impl HealthMonitor {
         let progress = *self.progress.borrow();
         let applied = LogIndex(progress.applied.map_or(0, |id| id.index));
         detectors.sync.observe(self.syncs.take_longest(), now);
-        detectors.apply.observe(self.applies.take_longest(), now);
+        detectors.apply.observe(self.state_io.take_longest(), now);
         let lag = detectors.lag_meter.measure(committed, applied, now);
         detectors.lag.observe(lag, now);
         // A node that catches up after a restart is expected to lag, and has no work to give up.
@@ -110,6 +112,7 @@ impl HealthMonitor {
     /// Updates this node's health in the table, and returns it.
     fn decide(&self, detectors: &Detectors, membership: &StoredMembership) -> NodeHealth {
         let now = Instant::now();
+        let is_leader = self.core.borrow_watched().state.is_leader();
         let state = &mut *self.table.lock();
         // Order: a stalled disk also causes lag, so the more specific faults come first.
         let delays = [
@@ -132,10 +135,18 @@ impl HealthMonitor {
             links: links.map(|(node, peer)| (*node, peer.round_trip())).collect(),
             ..state.local
         };
-        let available = membership.voter_ids().map(NodeId).filter_map(|node| {
-            let peer = state.peers.get(&node).filter(|peer| peer.is_available())?;
-            Some((node, peer.recent_health(now).cloned().unwrap_or_default()))
-        });
+        let assumed = NodeHealth {
+            sync_delay: if is_leader {
+                ASSUMED_OLD_PEER_DELAY
+            } else {
+                Duration::ZERO
+            },
+            ..NodeHealth::default()
+        };
+        let available = membership
+            .voter_ids()
+            .map(NodeId)
+            .filter_map(|node| Some((node, state.peers.get(&node)?.health_if_available(&assumed, now)?)));
         let seen = Observation {
             local: &state.local,
             is_faulty_now: match delay_fault {

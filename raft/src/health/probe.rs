@@ -42,9 +42,16 @@ impl PeerRecord {
         (now - *at < SILENCE_MAX).then_some(health)
     }
 
-    /// Whether the member responds and takes part in elections.
-    pub(super) fn is_available(&self) -> bool {
-        self.can_vote && !self.is_unreachable
+    /// Returns the member's health if it responds and takes part in elections. A member that runs an older version has
+    /// the health `assumed`.
+    pub(super) fn health_if_available(&self, assumed: &NodeHealth, now: Instant) -> Option<NodeHealth> {
+        if !self.can_vote || self.failing_since.is_some() {
+            return None;
+        }
+        match self.report {
+            Some(_) => self.recent_health(now).cloned(),
+            None => Some(assumed.clone()),
+        }
     }
 
     /// Whether either the round trip is known, or that the member is unreachable.
@@ -161,5 +168,28 @@ fn health_from_proto(health: &proto::NodeHealth) -> NodeHealth {
         links: links
             .map(|link| (NodeId(link.node), link.round_trip.map(duration)))
             .collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn silent_peer_is_not_available() {
+        let now = Instant::now();
+        let healthy = NodeHealth::default();
+        let response = proto::Introduction {
+            health: Some(health_to_proto(&healthy)),
+            ..proto::Introduction::default()
+        };
+        let mut peer = PeerRecord::default();
+
+        peer.record_probe(Some(response), now, now);
+        assert!(peer.health_if_available(&healthy, now).is_some());
+        assert!(peer.health_if_available(&healthy, now + SILENCE_MAX).is_none());
+
+        peer.record_probe(None, now, now);
+        assert!(peer.health_if_available(&healthy, now).is_none());
     }
 }

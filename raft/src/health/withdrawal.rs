@@ -29,7 +29,7 @@ pub(super) struct Observation<'a> {
     pub(super) local: &'a NodeHealth,
     /// Whether the latest measurement shows the fault. A fault is still reported for a few seconds after its end.
     pub(super) is_faulty_now: bool,
-    /// The other voters that respond and may vote. One that runs an older version has the default health.
+    /// The other voters that respond and may vote.
     pub(super) peers: &'a [(NodeId, NodeHealth)],
     /// The number of voters in the cluster.
     pub(super) voters: usize,

@@ -109,8 +109,9 @@ impl LeaseRenewer {
             format: format::NEWEST,
             leaving: local.leaving || local.is_out_of_service(),
             // A node without shards has recorded all its attempts, because a shard is released only after its attempts
-            // are recorded.
+            // are recorded. A stalled node may never record them, so a stopping node must not wait for it.
             attempts_recorded: local.attempts_recorded
+                || local.declines_lease()
                 || (local.is_out_of_service() && local.work.shards == 0),
             behind: local.declines_lease() || self.tracker.is_behind(applied),
             drained: local.drained,

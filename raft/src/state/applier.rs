@@ -126,7 +126,8 @@ pub(crate) fn apply_group(state: &StateHandle, group: EntryGroup) -> Result<(), 
     let mut entries = group.into_iter().peekable();
     while entries.peek().is_some() {
         state
-            .apply_stopwatch()
+            .stopwatches()
+            .apply
             .time(|| apply_next(state, &current, &mut entries))?;
     }
     Ok(())

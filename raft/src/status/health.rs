@@ -23,7 +23,7 @@ pub struct NodeHealth {
     pub withdrawn: Option<Fault>,
     /// How long a sync of the log takes.
     pub sync_delay: Duration,
-    /// How long applying one group of entries takes.
+    /// How long applying one group of entries, or reading one row, takes.
     pub apply_delay: Duration,
     /// How long after the leader has committed an entry the node applies it.
     pub lag: Duration,
@@ -39,7 +39,7 @@ pub struct NodeHealth {
 pub enum Fault {
     /// Syncs of the log hang or take seconds.
     SyncStalled,
-    /// Applying entries to the state hangs or takes seconds.
+    /// Applying entries to the state, or reading a row of it, hangs or takes seconds.
     ApplyStalled,
     /// The node's state stays seconds behind the leader's log.
     Lagging,
@@ -70,7 +70,7 @@ impl Fault {
     pub fn description(self) -> &'static str {
         match self {
             Self::SyncStalled => "syncs to its disk stalled",
-            Self::ApplyStalled => "applying log entries to its state on disk stalled",
+            Self::ApplyStalled => "reading or updating its state on disk stalled",
             Self::Lagging => "it stayed seconds behind the leader",
             Self::OutboundNetwork => "its connections to destinations failed",
         }

@@ -17,6 +17,7 @@ use pushrail_machine::query;
 use pushrail_machine::store::StoreError;
 use pushrail_model::time::Timestamp;
 use pushrail_rocks::RocksStore;
+use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 
 use crate::disk;
@@ -173,12 +174,12 @@ impl DiskEraser {
         let tables = self.kind.tables();
         let retry = (self.within / 100).max(RETRY_MIN);
         let sequence = store.sequence();
-        while store.has_view_before(sequence)? {
+        while block_in_place(|| store.has_view_before(sequence))? {
             self.sleep_poll_interval().await;
         }
         // Rewrite only if there is enough free space. All nodes rewrite at about the same time, so filling the disk
         // would stop them all.
-        let needed_bytes = store.estimate_rewrite_bytes(tables)?;
+        let needed_bytes = block_in_place(|| store.estimate_rewrite_bytes(tables))?;
         let free_bytes = free_bytes(&store);
         if free_bytes < needed_bytes {
             tracing::error!(what = ?self.kind, needed_bytes, free_bytes, "erasure is waiting for free disk space, which it needs to rewrite the files that contain the \

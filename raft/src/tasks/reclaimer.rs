@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use pushrail_machine::store::StoreError;
 use pushrail_rocks::{ReclaimOutcome, RocksStore, TableFamily};
+use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -90,12 +91,14 @@ impl SpaceReclaimer {
         let Some((limits, _)) = self.limits_and_free_bytes(&store).await else {
             return Ok(ReclaimOutcome::Skipped);
         };
-        let rate_interval = Duration::from_secs(store.table_bytes(family)? / limits.bytes_per_second);
+        // RocksDB's properties need a lock that a flush holds during a sync, which must not delay heartbeats.
+        let table_bytes = block_in_place(|| store.table_bytes(family))?;
+        let rate_interval = Duration::from_secs(table_bytes / limits.bytes_per_second);
         if idle_for < rate_interval.max(limits.interval_min) {
             return Ok(ReclaimOutcome::Skipped);
         }
         let sequence = store.sequence();
-        while store.has_view_before(sequence)? {
+        while block_in_place(|| store.has_view_before(sequence))? {
             sleep(POLL_INTERVAL).await;
         }
         self.run_reclaim_step(store, move |store, _, available_bytes| {

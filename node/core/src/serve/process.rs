@@ -1,6 +1,7 @@
 //! The process of `pushrail serve`: it loads the configuration, runs a node until a signal or a failure, and exits.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
 
 use pushrail_raft::error::FailureCause;
 use pushrail_raft::status::BuildInfo;
@@ -12,6 +13,9 @@ use crate::config::load::{self, NodeFlags};
 use crate::serve::{NodeEnvironment, ServeError, exit, open_files, remedy, single_node, start, systemd};
 use crate::telemetry::{self, error_chain};
 use crate::traces;
+
+/// How long closing the log and the state may take, in addition to the configured limit on a shutdown.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Runs `pushrail serve`. The node runs until SIGTERM, Ctrl-C or a failure, and then the process exits.
 pub fn main(flags: &NodeFlags, build: BuildInfo) -> ! {
@@ -64,6 +68,7 @@ async fn run(config: Config, build: BuildInfo) -> u8 {
             _ = interrupt.recv() => {}
         }
     };
+    let stop_within = config.shutdown.limit.saturating_add(CLOSE_TIMEOUT);
     let environment = NodeEnvironment {
         build: Some(build),
         ..NodeEnvironment::default()
@@ -118,6 +123,10 @@ async fn run(config: Config, build: BuildInfo) -> u8 {
     };
     tokio::select! {
         () = running.stop() => code,
+        () = tokio::time::sleep(stop_within) => {
+            error!("the node could not close its files in time, so its disk may be hung; exiting anyway");
+            exit::code_for(FailureCause::Disk)
+        }
         failure = broken => {
             error!(why = %failure, "{}", exit::message_for(failure.cause));
             exit::code_for(failure.cause)
