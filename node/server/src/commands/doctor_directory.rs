@@ -16,6 +16,8 @@ use pushrail_raft::error::{RECOVERY_ADVICE, StartError};
 use crate::backup::directory::BackupDir;
 use crate::backup::{BackupError, StateSummary};
 
+const RAISE_FILE_LIMIT: &str = "raise the limit on open files (`ulimit -n`) and run the command again";
+
 /// Less free disk space than this is reported as an error, because the node would soon fail to flush its state.
 const FREE_BYTES_MIN: u64 = 64 << 20;
 /// Less free disk space than this is reported as a warning. The value is the default of `disk.reserve`.
@@ -33,7 +35,9 @@ pub(super) fn check_directory(dir: &Path) -> DoctorReport {
     } else if let Err(error) = check_backup(&mut report, dir) {
         let is_unread = matches!(error, BackupError::UnusableDirectory(_))
             || matches!(&error, BackupError::Io { source, .. } if source.kind() == ErrorKind::PermissionDenied);
-        let remedy = if is_unread {
+        let remedy = if is_out_of_files(&error) {
+            RAISE_FILE_LIMIT
+        } else if is_unread {
             "fix this problem and run the command again; the backup itself may be intact"
         } else {
             "take a new backup with `pushrail cluster backup`, or use another backup"
@@ -41,6 +45,11 @@ pub(super) fn check_directory(dir: &Path) -> DoctorReport {
         report.add_error(error_chain(&error), remedy);
     }
     report
+}
+
+/// Whether the process reached its limit on open files. RocksDB reports that only as text.
+fn is_out_of_files(error: &dyn std::error::Error) -> bool {
+    error_chain(error).contains("Too many open files")
 }
 
 fn check_backup(report: &mut DoctorReport, dir: &Path) -> Result<(), BackupError> {
@@ -108,6 +117,7 @@ fn check_free_space(report: &mut DoctorReport, dir: &Path) {
 
 fn report_start_error(report: &mut DoctorReport, error: &StartError) {
     let remedy = match error {
+        _ if is_out_of_files(error) => RAISE_FILE_LIMIT,
         StartError::Damaged { .. } => {
             "move this directory aside and start the node on an empty one; it will copy the data from the other \
              nodes. If those nodes are lost, run `pushrail cluster restore` on a backup. If only the log is \
