@@ -18,7 +18,7 @@ mod delay;
 mod disk;
 mod hostile;
 mod kill;
-mod lasting;
+pub(crate) mod lasting;
 mod latency;
 mod link;
 mod members;

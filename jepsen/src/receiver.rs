@@ -51,6 +51,7 @@ pub type NodeLookup = Arc<dyn Fn(u32) -> Option<u64> + Send + Sync>;
 /// The receivers of all destinations.
 pub struct Receiver {
     port: ReservedPort,
+    has_host_names: bool,
     shared: Arc<ReceiverState>,
     _server: AbortOnDropHandle<()>,
 }
@@ -151,18 +152,25 @@ impl Receiver {
         });
         Ok(Self {
             port,
+            has_host_names: false,
             shared,
             _server: AbortOnDropHandle::new(server),
         })
     }
 
-    /// Returns the URL of a destination. Each has its own host name, which only the preloaded library resolves.
+    /// Gives each destination its own host name, which only the preloaded library resolves.
+    pub fn use_host_names(&mut self) {
+        self.has_host_names = true;
+    }
+
+    /// Returns the URL of a destination.
     pub fn url(&self, tenant: &str, destination: &str) -> String {
-        let port = self.port.address().port();
-        format!(
-            "http://{tenant}-{destination}.test:{port}{}",
-            endpoint_path(tenant, destination)
-        )
+        let (address, path) = (self.port.address(), endpoint_path(tenant, destination));
+        if self.has_host_names {
+            format!("http://{tenant}-{destination}.test:{}{path}", address.port())
+        } else {
+            format!("http://{address}{path}")
+        }
     }
 
     /// Returns the number of requests received so far, whether or not they were accepted.

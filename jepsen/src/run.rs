@@ -14,7 +14,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::cluster::Cluster;
 use crate::context::{RunContext, print_progress};
-use crate::faults::{Fault, FaultError};
+use crate::faults::{Fault, FaultError, lasting};
 use crate::final_state;
 use crate::history::{HistoryRecord, LeaderChange, RunParameters, SettleRecord};
 use crate::node::NodeEnvironment;
@@ -164,7 +164,11 @@ async fn set_up(options: &RunOptions, recorder: &HistoryRecorder) -> Result<RunC
     let cluster = Cluster::start(options.nodes, options.programs.clone(), env).await?;
     let names = Arc::new(move |pid| network.node_for_pid(pid));
     let receiver = Receiver::start(recorder.clone(), names).await;
-    let receiver = receiver.map_err(|error: io::Error| format!("start the receivers: {error}"))?;
+    let mut receiver = receiver.map_err(|error: io::Error| format!("start the receivers: {error}"))?;
+    // Other runs use one host, because more hosts need more connections, and each costs the receiver a scan of `/proc`.
+    if options.faults.iter().any(|fault| fault.name() == "outbound") {
+        receiver.use_host_names();
+    }
     let context = RunContext::new(
         cluster,
         receiver,
@@ -213,6 +217,12 @@ async fn inject_faults(context: &RunContext, options: &RunOptions) -> Result<(),
             queue.sort_by_key(|fault| !fault.is_lasting());
         }
         let Some(first) = queue.pop() else { continue };
+        if first.is_lasting() {
+            lasting::wait_until_healthy(context).await?;
+            if context.time_left().is_zero() {
+                break;
+            }
+        }
         let second = if first.is_exclusive() || !rng.one_in(3) {
             None
         } else {

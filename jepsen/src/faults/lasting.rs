@@ -17,7 +17,7 @@ const RECOVERY: Duration = Duration::from_secs(5);
 const OVERTIME: Duration = Duration::from_secs(10);
 
 /// Waits until no earlier fault affects any node.
-pub(super) async fn wait_until_healthy(context: &RunContext) -> Result<(), FaultError> {
+pub(crate) async fn wait_until_healthy(context: &RunContext) -> Result<(), FaultError> {
     sleep(RECOVERY.min(context.time_left())).await;
     wait_until_caught_up(context).await
 }

@@ -26,7 +26,6 @@ impl Fault for LatencyFault {
     }
 
     async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
-        lasting::wait_until_healthy(context).await?;
         let round_trip = rng.duration_between(Duration::from_millis(100), Duration::from_millis(300));
         let text = format!("round trips between nodes take {} ms", round_trip.as_millis());
         let mut active = context.begin_fault(self.name(), text);

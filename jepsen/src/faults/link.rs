@@ -25,7 +25,6 @@ impl Fault for LinkFault {
     }
 
     async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
-        lasting::wait_until_healthy(context).await?;
         let cluster = &context.cluster;
         let followers = cluster.select_targets(FaultTarget::Follower, rng).await;
         let mut others = cluster.ids();

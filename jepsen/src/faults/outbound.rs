@@ -39,7 +39,6 @@ impl Fault for OutboundNetworkFault {
     }
 
     async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
-        lasting::wait_until_healthy(context).await?;
         // A node suspects its own network only if several tenants are affected.
         let owners = rng.shuffle(tenants_by_owner(context).await.into_iter().collect());
         let Some((id, tenants)) = owners.into_iter().max_by_key(|(_, tenants)| tenants.len()) else {

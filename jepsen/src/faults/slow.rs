@@ -27,7 +27,6 @@ impl Fault for SlowDisksFault {
     }
 
     async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
-        lasting::wait_until_healthy(context).await?;
         let cluster = &context.cluster;
         let Some(mut nodes) = cluster.try_lock_nodes(&cluster.ids()) else {
             return Ok(());

@@ -38,7 +38,6 @@ impl Fault for StallFault {
     }
 
     async fn inject(&self, context: &RunContext, rng: &mut SeededRng) -> Result<(), FaultError> {
-        lasting::wait_until_healthy(context).await?;
         let (ids, names) = lasting::choose_minority(context, rng).await;
         let (Some(nodes), Some((calls, set_delay))) =
             (context.cluster.try_lock_nodes(&ids), rng.pick(&CALLS))
