@@ -182,7 +182,7 @@ fn bench_dead_letters(log: &mut TimedMachine) {
         let view = log.store.view();
         let found = time_scan(&mut spent, || {
             let retentions = upkeep::tenant_retentions(&view).unwrap();
-            upkeep::expired_dead_letters::find_expired(&view, &retentions, log.time).unwrap()
+            upkeep::expired_dead_letters::plan_dead_letter_expiry(&view, &retentions, log.time).unwrap()
         });
         if found.is_empty() {
             break;
@@ -210,7 +210,7 @@ fn bench_buckets(log: &mut TimedMachine, rows: BucketKind, job: &str) {
         let view = log.store.view();
         let found = time_scan(&mut spent, || {
             let retentions = upkeep::tenant_retentions(&view).unwrap();
-            upkeep::buckets::find_expired(&view, rows, &retentions, log.time, 256).unwrap()
+            upkeep::buckets::plan_expired_bucket_drops(&view, rows, &retentions, log.time, 256).unwrap()
         });
         if found.is_empty() {
             break;
@@ -230,9 +230,9 @@ fn bench_events(log: &mut TimedMachine) {
         let view = log.store.view();
         let found = time_scan(&mut spent, || {
             let retentions = upkeep::tenant_retentions(&view).unwrap();
-            let expired = retentions
-                .iter()
-                .map(|tenant_retention| upkeep::events::find_expired(&view, tenant_retention, log.time));
+            let expired = retentions.iter().map(|tenant_retention| {
+                upkeep::events::plan_expired_event_drop(&view, tenant_retention, log.time)
+            });
             expired.filter_map(Result::unwrap).collect::<Vec<_>>()
         });
         if found.is_empty() {
@@ -252,7 +252,8 @@ fn bench_retained_events(log: &mut TimedMachine) {
     let view = log.store.view();
     for tenant_retention in upkeep::tenant_retentions(&view).unwrap() {
         let found = time_scan(&mut spent, || {
-            upkeep::retained::scan_retained(&view, &tenant_retention, None, usize::MAX, log.time).unwrap()
+            upkeep::retained::scan_retained_events(&view, &tenant_retention, None, usize::MAX, log.time)
+                .unwrap()
         });
         if let Some(command) = found.command {
             rows += u64::try_from(command.events.len()).unwrap();

@@ -10,19 +10,19 @@ use crate::responses::{ApplyResult, BatchResponses, BatchResult};
 use crate::sessions::{self, BatchStatus};
 use crate::store::StoreError;
 use crate::tables;
-use crate::tables::cluster::{ClockRow, clock};
+use crate::tables::cluster::{ClockRow, cluster_time};
 use crate::txn::Txn;
 
 /// Applies one committed entry. The same state and entry always produce the same changes, responses and hints, on every
 /// node and in every version. After an error, the caller must discard the `Txn`.
 pub fn apply(txn: &mut Txn<'_>, entry: &Entry) -> Result<ApplyResult, StoreError> {
-    let before = clock(txn)?;
+    let before = cluster_time(txn)?;
     let now = before.max(entry.time);
     if now > before {
         tables::put(txn, &ClockKey {}, &ClockRow(now));
     }
     let format = format::current(txn)?;
-    let id_offset = id_offset::for_entry(txn, entry.term, entry.index, now)?;
+    let id_offset = id_offset::ensure_offset_for_entry(txn, entry.term, entry.index, now)?;
     let mut context = ApplyContext::new(txn, entry, now, id_offset, format);
     let mut responses = Vec::with_capacity(entry.batches.len());
     for batch in &entry.batches {
@@ -44,7 +44,7 @@ pub fn apply(txn: &mut Txn<'_>, entry: &Entry) -> Result<ApplyResult, StoreError
             }
         });
     }
-    let hints = context.finish()?;
+    let hints = context.write_deferred_rows()?;
     Ok(ApplyResult {
         results: responses,
         hints,

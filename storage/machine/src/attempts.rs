@@ -45,25 +45,25 @@ pub(crate) fn record(
     let key = AttemptKey::for_attempt(attempt);
     let row = encode_attempt_record(attempt, context.now, effective, next_due);
     context.txn.put(AttemptKey::TABLE, key.encode(), row);
-    tables::put_marker(context.txn, &key.tenant_index_key());
+    tables::put_empty_row(context.txn, &key.tenant_index_key());
     if context.format >= FORMAT_V2 {
         if let Some(failed) = FailedAttemptKey::for_attempt(attempt) {
-            tables::put_marker(context.txn, &failed);
+            tables::put_empty_row(context.txn, &failed);
         }
-        context.record_order.add(&key);
+        context.record_order.add_attempt(&key);
     }
     if delivery.marks.len() >= limits::ATTEMPT_MARKS_MAX {
         delivery.marks.remove(0);
     }
-    delivery.marks.push(attempt.to_mark());
+    delivery.marks.push(attempt.to_attempt_ref());
     if let Some(transformed) = &attempt.transformed {
         tables::put(
             context.txn,
-            &TransformResultKey::for_attempt(&attempt.delivery, &attempt.to_mark()),
+            &TransformResultKey::for_attempt(&attempt.delivery, &attempt.to_attempt_ref()),
             transformed,
         );
         if attempt.run == delivery.run {
-            delivery.transformed_by.get_or_insert(attempt.to_mark());
+            delivery.transformed_by.get_or_insert(attempt.to_attempt_ref());
         }
     }
 }

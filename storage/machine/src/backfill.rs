@@ -56,7 +56,7 @@ impl BackfillRules {
             Some(SkipReason::Expired)
         } else if event.stripped.is_some() || self.erased_until.is_some_and(|until| event.accepted <= until) {
             Some(SkipReason::Erased)
-        } else if new.payload.is_sealed() {
+        } else if new.payload.is_encrypted() {
             Some(SkipReason::Private)
         } else {
             (new.destinations.len() >= limits::EVENT_DESTINATIONS_MAX)

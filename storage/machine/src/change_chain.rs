@@ -17,24 +17,24 @@ use crate::txn::Txn;
 
 /// The change log entries that one Raft entry produces, in order.
 #[derive(Default)]
-pub(crate) struct ChangeChain {
+pub(crate) struct ChangeLogWriter {
     changes: Vec<(ChangeKey, Change)>,
 }
 
-impl ChangeChain {
+impl ChangeLogWriter {
     /// Queues a change log entry, to be written after all commands of the Raft entry have been applied.
-    pub(crate) fn add(&mut self, key: ChangeKey, change: Change) {
+    pub(crate) fn queue_change(&mut self, key: ChangeKey, change: Change) {
         self.changes.push((key, change));
     }
 
     /// Writes the queued change log entries. From data format 2 on, each entry is linked to the tenant's previous entry
     /// by a hash.
-    pub(crate) fn write(self, txn: &mut Txn<'_>, format: u32) -> Result<(), StoreError> {
+    pub(crate) fn write_queued_changes(self, txn: &mut Txn<'_>, format: u32) -> Result<(), StoreError> {
         for (key, mut change) in self.changes {
             if format >= format::FORMAT_V2 {
                 link_to_chain(txn, &key, &mut change)?;
             }
-            tables::put_marker(txn, &key.time_index_key());
+            tables::put_empty_row(txn, &key.time_index_key());
             tables::put(txn, &key, &change);
         }
         Ok(())
@@ -53,7 +53,7 @@ fn link_to_chain(txn: &mut Txn<'_>, key: &ChangeKey, change: &mut Change) -> Res
         previous: head.hash,
         hash: Bytes::new(),
     });
-    let hash = hash(ChangeId(key.seq), change);
+    let hash = hash_change(ChangeId(key.seq), change);
     if let Some(link) = &mut change.link {
         link.hash = hash.clone();
     }
@@ -63,7 +63,7 @@ fn link_to_chain(txn: &mut Txn<'_>, key: &ChangeKey, change: &mut Change) -> Res
 
 /// Computes the SHA-256 of a change log entry. The caller must first set the sequence number and the previous entry's
 /// hash in `change.link`, because the hash covers both.
-pub(crate) fn hash(id: ChangeId, change: &Change) -> Bytes {
+pub(crate) fn hash_change(id: ChangeId, change: &Change) -> Bytes {
     let text = change_record::to_json(id, change);
     Bytes::copy_from_slice(&Sha256::digest(text.as_bytes()))
 }

@@ -69,8 +69,14 @@ pub fn to_json(id: ChangeId, change: &Change) -> String {
     by.add_string("address", &actor.address);
     by.add_number("node", actor.received_by.0);
     record.add_object("by", by);
-    record.add_object("before", before.as_ref().map(serialize_state).unwrap_or_default());
-    record.add_object("after", after.as_ref().map(serialize_state).unwrap_or_default());
+    record.add_object(
+        "before",
+        before.as_ref().map(serialize_object_state).unwrap_or_default(),
+    );
+    record.add_object(
+        "after",
+        after.as_ref().map(serialize_object_state).unwrap_or_default(),
+    );
     record.add_number("deliveries_touched", *count);
     record.add_strings("deliveries", deliveries.iter().map(ToString::to_string));
     record.add_string("job", &job.map(|job| JobId(job).to_string()).unwrap_or_default());
@@ -97,7 +103,7 @@ pub fn to_hex(bytes: &[u8]) -> String {
     text
 }
 
-fn serialize_state(state: &ObjectState) -> JsonObjectWriter {
+fn serialize_object_state(state: &ObjectState) -> JsonObjectWriter {
     let mut object = JsonObjectWriter::default();
     match state {
         ObjectState::Tenant {

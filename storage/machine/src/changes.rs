@@ -18,7 +18,7 @@ use crate::store::StoreError;
 use crate::tables::names;
 
 /// Records a change in the change log. Does nothing if the command has no actor.
-pub(crate) fn record(
+pub(crate) fn record_change(
     context: &mut ApplyContext<'_, '_>,
     actor: Option<&Actor>,
     request_id: &str,
@@ -31,7 +31,7 @@ pub(crate) fn record(
         partition: Partition::for_tenant(&details.tenant),
         tenant: TerminatedString(details.tenant.clone()),
         at: context.now,
-        seq: context.next_change_seq(),
+        seq: context.allocate_change_seq(),
     };
     let change = Change {
         at: context.now,
@@ -40,7 +40,7 @@ pub(crate) fn record(
         details,
         link: None,
     };
-    context.change_chain.add(key, change);
+    context.change_chain.queue_change(key, change);
 }
 
 /// A delivery that the caller selected for a replay, retry or discard.
@@ -71,7 +71,7 @@ impl SelectedDelivery {
 
 /// Records a replay, retry or discard of selected deliveries in the change log. Each destination gets its own entry, so
 /// that the action is found when the change log is filtered by destination.
-pub(crate) fn record_by_destination(
+pub(crate) fn record_change_per_destination(
     context: &mut ApplyContext<'_, '_>,
     actor: Option<&Actor>,
     request_id: &str,
@@ -92,7 +92,7 @@ pub(crate) fn record_by_destination(
             refilter,
             ..ChangeDetails::new(tenant, object.as_str(), action)
         };
-        record(context, actor, request_id, details);
+        record_change(context, actor, request_id, details);
     }
     Ok(())
 }

@@ -71,8 +71,10 @@ use crate::store::StoreError;
 
 pub use crate::command::advance_backfill::SelectedEvent;
 pub use crate::command::advance_job::SkippedRange;
-pub(crate) use crate::command::advance_job::waiting::was_waiting_before;
-pub(crate) use crate::command::advance_job::window::{delivery_range, is_included, is_selected};
+pub(crate) use crate::command::advance_job::waiting::was_awaiting_retry_before;
+pub(crate) use crate::command::advance_job::window::{
+    delivery_key_range, replay_includes_destination, replay_selects_delivery,
+};
 pub use crate::command::assign_shards::{MoveKind, ShardMove};
 pub use crate::command::batch::{Batch, Entry};
 pub use crate::command::change_members::MemberChange;
@@ -103,7 +105,7 @@ macro_rules! commands {
             pub(crate) fn to_wire(&self) -> proto::Command {
                 use proto::command::Command as Kind;
                 let kind = match self {
-                    Self::InitCluster(command) => command.to_kind(),
+                    Self::InitCluster(command) => command.to_proto_command(),
                     $(Self::$name(command) => Kind::$name(command.to_wire()),)+
                 };
                 proto::Command { command: Some(kind) }

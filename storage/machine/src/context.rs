@@ -16,16 +16,16 @@ use pushrail_model::shard::{Ownership, Partition, ShardId};
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::change_chain::ChangeChain;
+use crate::change_chain::ChangeLogWriter;
 use crate::command::Entry;
 use crate::keys::{
     AssignmentKey, CauseCountingKey, ClockKey, DestinationKey, OrderingGroupKey, TableKey, TenantKey,
 };
-use crate::record_order::RecordOrderWriter;
+use crate::record_order::AttemptOrderIndexWriter;
 use crate::store::StoreError;
 use crate::tables::cluster::ClockRow;
 use crate::tables::counts::CauseCountProgress;
-use crate::tables::{self, damaged_error};
+use crate::tables::{self, corrupt_row_error};
 use crate::tally::PendingCounters;
 use crate::txn::Txn;
 
@@ -87,9 +87,9 @@ pub(crate) struct ApplyContext<'t, 'b> {
     /// The entry's changes to counters. Only `lifecycle` changes the counts of deliveries.
     pub(crate) tally: PendingCounters,
     /// The attempts that this log entry records. Only the `attempts` module adds attempts here.
-    pub(crate) record_order: RecordOrderWriter,
+    pub(crate) record_order: AttemptOrderIndexWriter,
     /// The change log entries that this log entry produces. Only the `changes` module adds entries here.
-    pub(crate) change_chain: ChangeChain,
+    pub(crate) change_chain: ChangeLogWriter,
     /// For each ordering group that this log entry has read, the position at which the next scan of the group can
     /// start. The group has no delivery before that position. The `ordering` module fills this map.
     pub(crate) group_starts: BTreeMap<OrderingGroupKey, EventSeq>,
@@ -123,8 +123,8 @@ impl<'t, 'b> ApplyContext<'t, 'b> {
             format,
             now,
             tally: PendingCounters::default(),
-            record_order: RecordOrderWriter::default(),
-            change_chain: ChangeChain::default(),
+            record_order: AttemptOrderIndexWriter::default(),
+            change_chain: ChangeLogWriter::default(),
             group_starts: BTreeMap::new(),
             started_at: now,
             events: 0,
@@ -147,7 +147,7 @@ impl<'t, 'b> ApplyContext<'t, 'b> {
     }
 
     /// Returns the progress of counting dead letters by cause.
-    pub(crate) fn cause_counting(&mut self) -> Result<&CauseCountProgress, StoreError> {
+    pub(crate) fn cause_count_progress(&mut self) -> Result<&CauseCountProgress, StoreError> {
         let cached = match self.counting.take() {
             Some(cached) => cached,
             None => tables::get(self.txn, &CauseCountingKey {})?.unwrap_or_default(),
@@ -156,13 +156,13 @@ impl<'t, 'b> ApplyContext<'t, 'b> {
     }
 
     /// Writes the progress of counting dead letters by cause.
-    pub(crate) fn put_cause_counting(&mut self, counting: CauseCountProgress) {
+    pub(crate) fn put_cause_count_progress(&mut self, counting: CauseCountProgress) {
         tables::put(self.txn, &CauseCountingKey {}, &counting);
         self.counting = Some(counting);
     }
 
     /// Allocates the position of this entry's next event.
-    pub(crate) fn next_seq(&mut self) -> EventSeq {
+    pub(crate) fn allocate_event_seq(&mut self) -> EventSeq {
         let seq = EventSeq {
             index: self.index.0 + self.id_offset,
             position: self.events,
@@ -172,7 +172,7 @@ impl<'t, 'b> ApplyContext<'t, 'b> {
     }
 
     /// Allocates the position of this entry's next change log entry.
-    pub(crate) fn next_change_seq(&mut self) -> EventSeq {
+    pub(crate) fn allocate_change_seq(&mut self) -> EventSeq {
         let seq = EventSeq {
             index: self.index.0 + self.id_offset,
             position: self.changes,
@@ -197,7 +197,7 @@ impl<'t, 'b> ApplyContext<'t, 'b> {
     }
 
     /// Returns a tenant's retention, or the default if there is no such tenant.
-    pub(crate) fn retention(
+    pub(crate) fn tenant_retention(
         &mut self,
         partition: Partition,
         tenant: TenantNo,
@@ -231,7 +231,7 @@ impl<'t, 'b> ApplyContext<'t, 'b> {
 
     /// Returns the cached fields of a stored delivery's destination. A missing destination means that the state is
     /// corrupt.
-    pub(crate) fn delivery_destination(
+    pub(crate) fn require_destination_context(
         &mut self,
         key: &DeliveryKey,
     ) -> Result<DestinationContext, StoreError> {
@@ -243,12 +243,12 @@ impl<'t, 'b> ApplyContext<'t, 'b> {
                 destination: key.destination,
             };
             let detail = "the destination of a delivery is missing";
-            damaged_error(DestinationKey::TABLE, &destination_key.encode(), detail)
+            corrupt_row_error(DestinationKey::TABLE, &destination_key.encode(), detail)
         })
     }
 
     /// Returns a shard's current epoch, or 0 if it never had an owner.
-    pub(crate) fn epoch(&mut self, shard: ShardId) -> Result<Epoch, StoreError> {
+    pub(crate) fn shard_epoch(&mut self, shard: ShardId) -> Result<Epoch, StoreError> {
         if let Some(cached) = self.epochs.get(&shard) {
             return Ok(*cached);
         }
@@ -291,14 +291,14 @@ impl<'t, 'b> ApplyContext<'t, 'b> {
     }
 
     /// Writes a shard's assignment, and adds a hint for the nodes.
-    pub(crate) fn put_ownership(&mut self, shard: ShardId, ownership: &Ownership) {
+    pub(crate) fn put_shard_ownership(&mut self, shard: ShardId, ownership: &Ownership) {
         tables::put(self.txn, &AssignmentKey { shard }, ownership);
         self.epochs.insert(shard, ownership.epoch);
         self.moved.insert(shard);
     }
 
     /// Adds a hint for the shard's owner that the delivery of the event `seq` in `queue` is due at `due`.
-    pub(crate) fn hint_due(&mut self, queue: QueueKey, due: Timestamp, seq: EventSeq) {
+    pub(crate) fn hint_delivery_due(&mut self, queue: QueueKey, due: Timestamp, seq: EventSeq) {
         let hint = self.due.entry(queue);
         hint.and_modify(|hint| *hint = (due.min(hint.0), None))
             .or_insert((due, (due <= self.now).then_some(seq)));
@@ -313,15 +313,15 @@ impl<'t, 'b> ApplyContext<'t, 'b> {
     /// Writes the rows that were collected while the entry was applied: the counters, the change log entries, and the
     /// index that lists attempts in the order in which they were recorded. Returns the hints, which include the
     /// earliest due time for each queue.
-    pub(crate) fn finish(self) -> Result<Vec<Hint>, StoreError> {
+    pub(crate) fn write_deferred_rows(self) -> Result<Vec<Hint>, StoreError> {
         let health = self.tally.write(self.txn)?;
         let health = health.into_iter().map(|destination| Hint::Health {
             destination,
             at: self.started_at,
         });
-        self.change_chain.write(self.txn, self.format)?;
+        self.change_chain.write_queued_changes(self.txn, self.format)?;
         let index = self.index.0 + self.id_offset;
-        self.record_order.write(self.txn, self.now, index);
+        self.record_order.write_index_rows(self.txn, self.now, index);
         let changed = self.changed.into_iter().map(|queue| Hint::Destination { queue });
         let moved = self.moved.into_iter().map(Hint::Shard);
         let due = self
@@ -338,7 +338,7 @@ impl<'t, 'b> ApplyContext<'t, 'b> {
                 tenant,
                 destination: destination.number,
             },
-            held: destination.total_held_time(self.now),
+            held: destination.total_paused_or_disabled_time(self.now),
             removed: destination.is_removed(),
             holds_behind_dead: destination.spec.hold_behind_dead,
         }

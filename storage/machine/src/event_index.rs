@@ -50,7 +50,7 @@ pub(crate) fn search_terms(event: &NewEvent) -> impl Iterator<Item = SearchTerm<
 }
 
 /// Writes the index rows of a newly accepted event.
-pub(crate) fn put(context: &mut ApplyContext<'_, '_>, id: EventId, event: &NewEvent) {
+pub(crate) fn index_event(context: &mut ApplyContext<'_, '_>, id: EventId, event: &NewEvent) {
     if context.format < FORMAT_V2 {
         return;
     }
@@ -61,12 +61,12 @@ pub(crate) fn put(context: &mut ApplyContext<'_, '_>, id: EventId, event: &NewEv
             hash: term.hash(),
             seq: id.seq,
         };
-        tables::put_marker(context.txn, &key);
+        tables::put_empty_row(context.txn, &key);
     }
 }
 
 /// Deletes the row that lists an event as unrouted, because a backfill has added its first destination.
-pub(crate) fn mark_routed(context: &mut ApplyContext<'_, '_>, id: EventId, tenant: TenantNo) {
+pub(crate) fn remove_from_unrouted_index(context: &mut ApplyContext<'_, '_>, id: EventId, tenant: TenantNo) {
     let key = EventIndexKey {
         partition: id.partition,
         tenant,
@@ -98,7 +98,7 @@ impl EventIndexRow {
 }
 
 /// Deletes the search index rows in `index`, but only for the events for which `should_delete` returns true.
-pub(crate) fn delete(
+pub(crate) fn delete_index_rows(
     context: &mut ApplyContext<'_, '_>,
     (partition, tenant): (Partition, TenantNo),
     events: &[EventSeq],

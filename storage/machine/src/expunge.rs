@@ -22,7 +22,7 @@ pub(crate) fn erase_payload(
     let mut discarded = 0;
     for key in query::event::delivery_keys(event) {
         if let Some(open) = tables::get(context.txn, &key)?.filter(|delivery| delivery.state.is_open()) {
-            let target = context.delivery_destination(&key)?;
+            let target = context.require_destination_context(&key)?;
             lifecycle::discard(context, target, &key, open, actor)?;
             discarded += 1;
         }
@@ -50,7 +50,7 @@ pub(crate) fn erase_responses(
 
 /// Handles an attempt that was in flight when its event's payload was erased. Returns a copy of the attempt without the
 /// transform result and the responses, because they may quote the payload.
-pub(crate) fn erase_late_attempt(
+pub(crate) fn redact_in_flight_attempt(
     context: &mut ApplyContext<'_, '_>,
     attempt: &Attempt,
 ) -> Result<Attempt, StoreError> {
@@ -122,5 +122,5 @@ fn erase_batch_responses(context: &mut ApplyContext<'_, '_>, attempt: &Attempt) 
 fn clear_responses(attempt: &mut Attempt) -> bool {
     attempt
         .responses_mut()
-        .fold(false, |any, observed| observed.erase() | any)
+        .fold(false, |any, observed| observed.erase_payload_excerpts() | any)
 }

@@ -24,7 +24,7 @@ pub(crate) fn raise(context: &mut ApplyContext<'_, '_>, format: u32) -> Result<(
         let row = FormatRow {
             format,
             term: context.term,
-            id_offset: id_offset::raise_to_clock(context.id_offset, context.index, context.now),
+            id_offset: id_offset::offset_matching_clock(context.id_offset, context.index, context.now),
         };
         tables::put(context.txn, &FormatKey {}, &row);
         context.id_offset = row.id_offset;

@@ -16,7 +16,7 @@ use crate::txn::Txn;
 
 /// Returns the offset that is added to the entry's `index` to form ids. The first entry of a new term raises and stores
 /// the offset.
-pub(crate) fn for_entry(
+pub(crate) fn ensure_offset_for_entry(
     txn: &mut Txn<'_>,
     term: u64,
     index: LogIndex,
@@ -30,7 +30,7 @@ pub(crate) fn for_entry(
     }
     let row = FormatRow {
         term,
-        id_offset: raise_to_clock(row.id_offset, index, now),
+        id_offset: offset_matching_clock(row.id_offset, index, now),
         ..row
     };
     tables::put(txn, &FormatKey {}, &row);
@@ -39,6 +39,6 @@ pub(crate) fn for_entry(
 
 /// Returns the offset for which `index + offset` equals `now` in microseconds. The result is never less than the
 /// previous offset, `before`.
-pub(crate) fn raise_to_clock(before: u64, index: LogIndex, now: Timestamp) -> u64 {
+pub(crate) fn offset_matching_clock(before: u64, index: LogIndex, now: Timestamp) -> u64 {
     before.max(now.0.saturating_sub(index.0))
 }

@@ -31,7 +31,7 @@ use crate::keys::{
 };
 use crate::retention;
 use crate::store::{KeyRange, StoreError, StoreReader};
-use crate::tables::cluster::clock;
+use crate::tables::cluster::cluster_time;
 use crate::tables::counts::{DestinationCounts, ShardCount};
 use crate::tables::recorded::RecordOrderStart;
 use crate::tables::retained::EventCursor;
@@ -71,7 +71,7 @@ struct InvariantChecker {
 type DestinationShards = BTreeMap<(Partition, TenantNo, DestinationNo), ShardId>;
 
 impl InvariantChecker {
-    fn expect(&mut self, holds: bool, describe: impl FnOnce() -> String) {
+    fn record_violation_unless(&mut self, holds: bool, describe: impl FnOnce() -> String) {
         if !holds {
             self.violations.push(describe());
         }
@@ -99,9 +99,9 @@ impl InvariantChecker {
         self.check_events(read)?;
         self.check_attempts(read)?;
         ordering::check(self, read)?;
-        payloads::check(self, read)?;
-        portal::check(self, read)?;
-        certificates::check(self, read)?;
+        payloads::check_payload_keys_and_erasure(self, read)?;
+        portal::check_logo_image(self, read)?;
+        certificates::check_expiry_warnings(self, read)?;
         issuer::check(self, read)?;
         jobs::check_outcomes(self, read)?;
         jobs::check_backfills(self, read)?;
@@ -110,7 +110,7 @@ impl InvariantChecker {
         event_types::check(self, read)?;
         change_chain::check_chains(self, read)?;
         self.check_idempotency_keys(read)?;
-        self.check_sessions(read)?;
+        self.check_stored_batch_responses(read)?;
         dead_letters::check_cause_counts(read, &mut self.violations)?;
         dead_letters::check_jobs(read, &mut self.violations)
     }
@@ -145,7 +145,7 @@ impl InvariantChecker {
             });
             let counts = counts.or_default();
             let is_cancelled = matches!(delivery.state, DeliveryState::Cancelled { .. });
-            self.expect(
+            self.record_violation_unless(
                 is_cancelled || delivery.filtering != FilteringState::Excluded,
                 || format!("the delivery {key:?} is excluded by filtering, but was not cancelled"),
             );
@@ -167,7 +167,7 @@ impl InvariantChecker {
                 DeliveryState::Discarded { .. } => counts.discarded += 1,
             }
             self.check_delivery_event(read, &key, &delivery)?;
-            self.check_attempt_marks(read, &key, &delivery)?;
+            self.check_delivery_attempt_list(read, &key, &delivery)?;
         }
         self.expect_same_keys("due rows", &due, &all_keys::<DueKey>(read)?);
         self.expect_same_keys(
@@ -183,11 +183,11 @@ impl InvariantChecker {
 
         let stored = all_rows::<DestinationCountsKey>(read)?.into_iter();
         let stored: BTreeMap<_, _> = stored
-            .map(|(key, row)| (key, stored_row_counts(row)))
+            .map(|(key, row)| (key, stored_delivery_counts(row)))
             .filter(|(_, row)| *row != DestinationCounts::default())
             .collect();
         counts.retain(|_, row| *row != DestinationCounts::default());
-        self.expect(stored == counts, || {
+        self.record_violation_unless(stored == counts, || {
             format!(
                 "the stored destination counters are {stored:?}, but counting the deliveries gives {counts:?}"
             )
@@ -197,7 +197,7 @@ impl InvariantChecker {
             .map(|(key, ShardCount(scheduled))| (key.shard, scheduled))
             .filter(|(_, scheduled)| *scheduled > 0)
             .collect();
-        self.expect(stored == shards, || {
+        self.record_violation_unless(stored == shards, || {
             format!("the stored shard counters are {stored:?}, but counting the deliveries gives {shards:?}")
         });
         Ok(())
@@ -223,7 +223,7 @@ impl InvariantChecker {
                 .get(usize::from(delivery.destination_index))
                 == Some(&key.destination)
         });
-        self.expect(is_listed, || {
+        self.record_violation_unless(is_listed, || {
             format!("the event of {key:?} is missing, or lists another destination at the delivery's index")
         });
         let has_payload = event.is_some_and(|event| event.stripped.is_none());
@@ -231,7 +231,7 @@ impl InvariantChecker {
             delivery.state,
             DeliveryState::Scheduled { .. } | DeliveryState::Dead { .. }
         );
-        self.expect(has_payload || !is_open, || {
+        self.record_violation_unless(has_payload || !is_open, || {
             format!("{key:?} is scheduled or dead, but its event has no payload")
         });
         Ok(())
@@ -239,19 +239,19 @@ impl InvariantChecker {
 
     /// Checks the list of attempts in a delivery's row. Each listed attempt must be in the attempt log unless it may
     /// have expired, and the attempt numbers of each run must have no gaps.
-    fn check_attempt_marks(
+    fn check_delivery_attempt_list(
         &mut self,
         read: &dyn StoreReader,
         key: &DeliveryKey,
         delivery: &Delivery,
     ) -> Result<(), StoreError> {
-        let now = clock(read)?;
+        let now = cluster_time(read)?;
         let mut numbers: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
         let mut identities = BTreeSet::new();
         for mark in &delivery.marks {
             numbers.entry(mark.run.0).or_default().insert(mark.number.0);
             let once = identities.insert((mark.run, mark.number, mark.epoch));
-            self.expect(once, || {
+            self.record_violation_unless(once, || {
                 format!("the delivery {key:?} lists the attempt {mark:?} twice")
             });
             let row = AttemptKey {
@@ -267,18 +267,18 @@ impl InvariantChecker {
             };
             let exists = tables::exists(read, &row)?;
             let may_be_gone = retention::attempt_may_have_expired(mark.start, now);
-            self.expect(exists || may_be_gone, || {
+            self.record_violation_unless(exists || may_be_gone, || {
                 format!(
                     "the delivery {key:?} lists the attempt {mark:?}, which is missing from the attempt log"
                 )
             });
         }
-        self.expect(delivery.marks.len() <= limits::ATTEMPT_MARKS_MAX, || {
+        self.record_violation_unless(delivery.marks.len() <= limits::ATTEMPT_MARKS_MAX, || {
             format!("the delivery {key:?} lists more than ATTEMPT_MARKS_MAX attempts")
         });
         if delivery.marks.len() < limits::ATTEMPT_MARKS_MAX {
             for (run, numbers) in &numbers {
-                self.expect(
+                self.record_violation_unless(
                     numbers
                         .iter()
                         .copied()
@@ -307,7 +307,7 @@ impl InvariantChecker {
                 tenant: key.tenant,
                 seq: key.seq,
             };
-            self.expect(expected.contains(&event), || {
+            self.record_violation_unless(expected.contains(&event), || {
                 format!("{key:?} marks a missing event as retained")
             });
         }
@@ -322,7 +322,7 @@ impl InvariantChecker {
                 tenant,
                 seq,
             });
-            self.expect(below == retained.is_some(), || {
+            self.record_violation_unless(below == retained.is_some(), || {
                 format!(
                     "wrong retention mark for {key:?}: an event must have a mark if and only if it is before \
                      the deletion cursor (before the cursor: {below}, mark: {retained:?})"
@@ -339,7 +339,7 @@ impl InvariantChecker {
                 let named = &retained.destinations;
                 let chosen = &event.new.destinations;
                 let all = named.len() == chosen.len() && chosen.iter().all(|number| named.contains(number));
-                self.expect(all && (!retained.stripped || event.stripped.is_some()), || {
+                self.record_violation_unless(all && (!retained.stripped || event.stripped.is_some()), || {
                     format!(
                         "the event {key:?} does not match the row that marks it as retained: {retained:?}"
                     )
@@ -347,7 +347,7 @@ impl InvariantChecker {
             }
             for delivery in crate::query::event::delivery_keys(&event) {
                 let exists = tables::exists(read, &delivery)?;
-                self.expect(exists, || {
+                self.record_violation_unless(exists, || {
                     format!("the delivery {delivery:?} of the event {id} is missing")
                 });
             }
@@ -359,7 +359,7 @@ impl InvariantChecker {
     fn check_attempts(&mut self, read: &dyn StoreReader) -> Result<(), StoreError> {
         let mut expected = BTreeSet::new();
         for (key, record) in all_rows::<AttemptKey>(read)? {
-            self.expect(key == AttemptKey::for_attempt(&record.attempt), || {
+            self.record_violation_unless(key == AttemptKey::for_attempt(&record.attempt), || {
                 format!("the attempt that is stored under {key:?} belongs under a different key")
             });
             expected.insert(key.tenant_index_key());
@@ -369,13 +369,13 @@ impl InvariantChecker {
             &expected,
             &all_keys::<AttemptByTenantKey>(read)?,
         );
-        self.check_attempts_by_record(read)
+        self.check_recording_order_index(read)
     }
 
     /// Checks the index that lists attempts in the order in which they were recorded. Each attempt that was recorded
     /// since the index was introduced must be listed exactly once, under the time at which it was recorded.
-    fn check_attempts_by_record(&mut self, read: &dyn StoreReader) -> Result<(), StoreError> {
-        let now = clock(read)?;
+    fn check_recording_order_index(&mut self, read: &dyn StoreReader) -> Result<(), StoreError> {
+        let now = cluster_time(read)?;
         let mut listed = BTreeSet::new();
         for (row, attempts) in all_rows::<AttemptsByRecordKey>(read)? {
             for attempt in &attempts.0 {
@@ -385,14 +385,14 @@ impl InvariantChecker {
                     Some(record) => record.recorded <= row.at && row.day == row.at.day(),
                     None => retention::attempt_may_have_expired(key.start, now),
                 };
-                self.expect(is_valid, || {
+                self.record_violation_unless(is_valid, || {
                     format!(
                         "{row:?} lists the attempt {key:?}, whose record is missing or has the wrong time: \
                          {record:?}"
                     )
                 });
                 let once = listed.insert(key);
-                self.expect(once, || {
+                self.record_violation_unless(once, || {
                     format!("{row:?} lists the attempt {attempt:?}, which is already in the index")
                 });
             }
@@ -402,7 +402,7 @@ impl InvariantChecker {
         for (key, record) in all_rows::<AttemptKey>(read)? {
             let expected = record.recorded >= begun;
             let may_be_gone = retention::attempt_may_have_expired(record.recorded, now);
-            self.expect(listed.contains(&key) == expected || may_be_gone, || {
+            self.record_violation_unless(listed.contains(&key) == expected || may_be_gone, || {
                 format!(
                     "{key:?} was recorded at {:?}; the index must list an attempt if and only if it was \
                      recorded at or after {begun:?}",
@@ -430,7 +430,7 @@ impl InvariantChecker {
 
     /// Checks that responses are stored only for batches that a node may still send again. These are the batches that
     /// the node has sent since its last restart and whose number is at least `lowest_open`.
-    fn check_sessions(&mut self, read: &dyn StoreReader) -> Result<(), StoreError> {
+    fn check_stored_batch_responses(&mut self, read: &dyn StoreReader) -> Result<(), StoreError> {
         let heads: BTreeMap<_, _> = all_rows::<SessionKey>(read)?
             .into_iter()
             .map(|(key, head)| (key.node, head))
@@ -439,7 +439,7 @@ impl InvariantChecker {
             let open = heads
                 .get(&key.node)
                 .is_some_and(|head| key.boot == head.boot && key.number >= head.lowest_open);
-            self.expect(open, || {
+            self.record_violation_unless(open, || {
                 format!(
                     "the responses to the batch {key:?} are still stored, although its node can no longer \
                      resend the batch"
@@ -454,16 +454,16 @@ impl InvariantChecker {
         before: &dyn StoreReader,
         after: &dyn StoreReader,
     ) -> Result<(), StoreError> {
-        let then: Timestamp = clock(before)?;
-        let now: Timestamp = clock(after)?;
-        self.expect(now >= then, || {
+        let then: Timestamp = cluster_time(before)?;
+        let now: Timestamp = cluster_time(after)?;
+        self.record_violation_unless(now >= then, || {
             format!("the cluster time went back from {then:?} to {now:?}")
         });
         for (key, was) in all_rows::<AssignmentKey>(before)? {
             let is = tables::get(after, &key)?;
             let holds =
                 is.is_some_and(|is| is.epoch > was.epoch || (is.epoch == was.epoch && is.owner == was.owner));
-            self.expect(holds, || {
+            self.record_violation_unless(holds, || {
                 format!("the shard assignment {key:?} changed from {was:?} to {is:?} without a higher epoch")
             });
         }
@@ -473,7 +473,7 @@ impl InvariantChecker {
 
 /// Returns the counts of only those deliveries that are still stored. The counters also include deliveries whose rows
 /// have been deleted, so they cannot be compared directly with a scan of the table.
-fn stored_row_counts(counts: DestinationCounts) -> DestinationCounts {
+fn stored_delivery_counts(counts: DestinationCounts) -> DestinationCounts {
     DestinationCounts {
         delivered: counts.delivered.saturating_sub(counts.delivered_dropped),
         expired: counts.expired.saturating_sub(counts.expired_dropped),

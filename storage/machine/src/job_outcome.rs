@@ -30,9 +30,11 @@ pub(crate) fn track_delivery(
     };
     match delivery.tracked_by.replace(new) {
         Some(earlier) if earlier.has_failed => {
-            move_to_counter(context, key, earlier, |outcome| &mut outcome.failed)
+            move_between_outcome_counters(context, key, earlier, |outcome| &mut outcome.failed)
         }
-        Some(earlier) => move_to_counter(context, key, earlier, |outcome| &mut outcome.cancelled),
+        Some(earlier) => {
+            move_between_outcome_counters(context, key, earlier, |outcome| &mut outcome.cancelled)
+        }
         None => Ok(()),
     }
 }
@@ -56,23 +58,23 @@ pub(crate) fn record_state_change(
             if by.has_failed {
                 Ok(())
             } else {
-                move_to_counter(context, key, by, |outcome| &mut outcome.retrying)
+                move_between_outcome_counters(context, key, by, |outcome| &mut outcome.retrying)
             }
         }
         DeliveryState::Delivered { .. } => {
-            move_to_counter(context, key, by, |outcome| &mut outcome.delivered)
+            move_between_outcome_counters(context, key, by, |outcome| &mut outcome.delivered)
         }
         DeliveryState::Dead { .. } | DeliveryState::Expired { .. } => {
-            move_to_counter(context, key, by, |outcome| &mut outcome.failed)
+            move_between_outcome_counters(context, key, by, |outcome| &mut outcome.failed)
         }
         DeliveryState::Discarded { .. } | DeliveryState::Cancelled { .. } => {
-            move_to_counter(context, key, by, |outcome| &mut outcome.cancelled)
+            move_between_outcome_counters(context, key, by, |outcome| &mut outcome.cancelled)
         }
     }
 }
 
 /// Moves a delivery to another counter of its job. Nothing changes if the job has been deleted.
-fn move_to_counter(
+fn move_between_outcome_counters(
     context: &mut ApplyContext<'_, '_>,
     key: &DeliveryKey,
     by: TrackingJob,

@@ -21,7 +21,7 @@ use crate::tables::{self, names};
 pub(crate) fn put(context: &mut ApplyContext<'_, '_>, key: &JobKey, job: &Job) {
     tables::put(context.txn, key, job);
     match job.state {
-        JobState::Running => tables::put_marker(context.txn, &key.running_key()),
+        JobState::Running => tables::put_empty_row(context.txn, &key.running_key()),
         JobState::Done | JobState::Cancelled | JobState::Paused => {
             tables::delete(context.txn, &key.running_key());
         }
@@ -45,11 +45,11 @@ pub(crate) fn record_start_or_end(
 ) -> Result<(), StoreError> {
     let (action, before) = match job.state {
         JobState::Running => (Action::JobStarted, None),
-        JobState::Done => (Action::JobDone, Some(initial_state(job))),
-        JobState::Cancelled => (Action::JobCancelled, Some(initial_state(job))),
+        JobState::Done => (Action::JobDone, Some(job_as_started(job))),
+        JobState::Cancelled => (Action::JobCancelled, Some(job_as_started(job))),
         JobState::Paused => (Action::JobPaused, None),
     };
-    record_action(context, key, (action, before.as_ref(), job), actor, request_id)
+    record_action_in_change_log(context, key, (action, before.as_ref(), job), actor, request_id)
 }
 
 /// Records in the change log that a job was paused or resumed.
@@ -64,10 +64,10 @@ pub(crate) fn record_pause_or_resume(
         JobState::Paused => Action::JobPaused,
         JobState::Running | JobState::Done | JobState::Cancelled => Action::JobResumed,
     };
-    record_action(context, key, (action, Some(before), after), actor, request_id)
+    record_action_in_change_log(context, key, (action, Some(before), after), actor, request_id)
 }
 
-fn record_action(
+fn record_action_in_change_log(
     context: &mut ApplyContext<'_, '_>,
     key: &JobKey,
     (action, before, job): (Action, Option<&Job>, &Job),
@@ -90,13 +90,13 @@ fn record_action(
         refilter: job.refilter,
         ..ChangeDetails::new(&tenant, &destination, action)
     };
-    changes::record(context, actor, request_id, details);
+    changes::record_change(context, actor, request_id, details);
     Ok(())
 }
 
 /// Returns the job as it was when it started. The change log uses this as the job's previous state, because it does not
 /// record a job's progress.
-fn initial_state(job: &Job) -> Job {
+fn job_as_started(job: &Job) -> Job {
     Job {
         state: JobState::Running,
         taken: 0,

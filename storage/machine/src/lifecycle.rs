@@ -18,7 +18,7 @@ use crate::job_outcome;
 use crate::keys::{CauseCountKey, DeadLetterKey, DueKey, TableKey};
 use crate::ordering;
 use crate::store::StoreError;
-use crate::tables::{self, damaged_error};
+use crate::tables::{self, corrupt_row_error};
 use crate::working_keys;
 
 /// Creates a delivery in its first run. The delivery is due at `due`, unless it must wait for an earlier delivery with
@@ -73,7 +73,7 @@ pub(crate) fn mark_delivered(
 }
 
 /// Schedules a delivery's next attempt for `due`.
-pub(crate) fn schedule(
+pub(crate) fn schedule_next_attempt(
     context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
@@ -115,10 +115,10 @@ pub(crate) fn move_to_dead_letters(
     };
     let letter_key = DeadLetterKey::for_delivery(key, died);
     tables::put(context.txn, &letter_key, &letter);
-    tables::put_marker(context.txn, &letter_key.expiry_key());
-    if context.cause_counting()?.covers(&letter_key.encode()) {
+    tables::put_empty_row(context.txn, &letter_key.expiry_key());
+    if context.cause_count_progress()?.covers(&letter_key.encode()) {
         let counter = CauseCountKey::for_dead_letter(&letter_key, letter.cause);
-        context.tally.increment_cause(counter);
+        context.tally.increment_cause_count(counter);
     }
     if target.holds_behind_dead {
         Ok(())
@@ -273,10 +273,10 @@ fn enter_state(
 ) {
     context
         .tally
-        .increment_state(target.queue.shard, key, delivery.state);
+        .increment_state_count(target.queue.shard, key, delivery.state);
     if let DeliveryState::Scheduled { due } = delivery.state {
-        tables::put_marker(context.txn, &DueKey::new(target.queue, due, key.seq));
-        context.hint_due(target.queue, due, key.seq);
+        tables::put_empty_row(context.txn, &DueKey::new(target.queue, due, key.seq));
+        context.hint_delivery_due(target.queue, due, key.seq);
     }
 }
 
@@ -288,7 +288,7 @@ fn leave_state(
 ) -> Result<(), StoreError> {
     context
         .tally
-        .decrement_state(target.queue.shard, key, delivery.state);
+        .decrement_state_count(target.queue.shard, key, delivery.state);
     match delivery.state {
         DeliveryState::Scheduled { due } => {
             tables::delete(context.txn, &DueKey::new(target.queue, due, key.seq));
@@ -311,11 +311,11 @@ fn leave_state(
 /// dead letter yet.
 fn decrement_cause_count(context: &mut ApplyContext<'_, '_>, key: &DeadLetterKey) -> Result<(), StoreError> {
     let bytes = key.encode();
-    if !context.cause_counting()?.covers(&bytes) {
+    if !context.cause_count_progress()?.covers(&bytes) {
         return Ok(());
     }
     let Some(letter) = tables::get(context.txn, key)? else {
-        return Err(damaged_error(
+        return Err(corrupt_row_error(
             DeadLetterKey::TABLE,
             &bytes,
             "a delivery is dead, but its dead letter is missing",
@@ -323,6 +323,6 @@ fn decrement_cause_count(context: &mut ApplyContext<'_, '_>, key: &DeadLetterKey
     };
     context
         .tally
-        .decrement_cause(CauseCountKey::for_dead_letter(key, letter.cause));
+        .decrement_cause_count(CauseCountKey::for_dead_letter(key, letter.cause));
     Ok(())
 }

@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::context::ApplyContext;
 use crate::keys::{OrderingGroupKey, TableKey, prefix};
 use crate::store::{KeyRange, StoreError, StoreReader};
-use crate::tables::{self, damaged_error};
+use crate::tables::{self, corrupt_row_error};
 
 /// Hashes an ordering key to the id of its group, or returns `None` if the key is empty. A hash collision is harmless:
 /// the deliveries of both keys are then ordered as one group.
@@ -25,13 +25,13 @@ pub(crate) fn join_group(
     key: &DeliveryKey,
     group: u64,
 ) -> Result<bool, StoreError> {
-    let waits = first_member(context, key, group)?.is_some();
+    let waits = first_member_seq(context, key, group)?.is_some();
     let start = context
         .group_starts
         .entry(group_key(key, group))
         .or_insert(key.seq);
     *start = key.seq.min(*start);
-    tables::put_marker(context.txn, &OrderingGroupKey::for_delivery(key, group));
+    tables::put_empty_row(context.txn, &OrderingGroupKey::for_delivery(key, group));
     Ok(waits)
 }
 
@@ -47,13 +47,13 @@ pub(crate) fn leave_group(
         return Ok(None);
     }
     tables::delete(context.txn, &row);
-    let Some(seq) = first_member(context, key, group)? else {
+    let Some(seq) = first_member_seq(context, key, group)? else {
         return Ok(None);
     };
     let next = DeliveryKey { seq, ..*key };
     let Some(delivery) = tables::get(context.txn, &next)? else {
         let row = OrderingGroupKey::for_delivery(&next, group);
-        return Err(damaged_error(
+        return Err(corrupt_row_error(
             OrderingGroupKey::TABLE,
             &row.encode(),
             "an ordering group refers to a missing delivery",
@@ -70,7 +70,7 @@ pub(crate) fn is_member(read: &dyn StoreReader, key: &DeliveryKey, group: u64) -
 
 /// Returns the event position of the delivery at the head of an ordering group, which the group's other deliveries are
 /// waiting for. Only the group's first 100 deliveries are searched.
-pub(crate) fn current_head(
+pub(crate) fn head_event_seq(
     read: &dyn StoreReader,
     key: &DeliveryKey,
     group: u64,
@@ -118,7 +118,7 @@ pub(crate) fn list_members(
 ///
 /// If the group has already been scanned while applying this log entry, the scan resumes where the previous one ended.
 /// Without this, every attempt in a batch would scan past the same deleted rows again, which would take quadratic time.
-fn first_member(
+fn first_member_seq(
     context: &mut ApplyContext<'_, '_>,
     key: &DeliveryKey,
     group: u64,

@@ -50,7 +50,7 @@ pub(crate) fn count_deleted_delivery(
         .destination_context(key.partition, key.tenant, key.destination)?
         .is_some()
     {
-        context.tally.count_deletion(key, state);
+        context.tally.count_deleted_delivery(key, state);
     }
     Ok(())
 }

@@ -43,17 +43,17 @@ use crate::tables;
 pub use crate::tables::cluster::{ClusterRow, RestoreOrigin, VerificationPoint};
 
 /// Returns the cluster time, which is zero before the first entry.
-pub fn clock(read: &dyn StoreReader) -> Result<Timestamp, StoreError> {
-    tables::cluster::clock(read)
+pub fn cluster_time(read: &dyn StoreReader) -> Result<Timestamp, StoreError> {
+    tables::cluster::cluster_time(read)
 }
 
 /// Returns the data format.
-pub fn format(read: &dyn StoreReader) -> Result<u32, StoreError> {
+pub fn data_format(read: &dyn StoreReader) -> Result<u32, StoreError> {
     crate::format::current(read)
 }
 
 /// Returns the cluster's identity, or `None` before it is initialised.
-pub fn cluster(read: &dyn StoreReader) -> Result<Option<ClusterRow>, StoreError> {
+pub fn cluster_identity(read: &dyn StoreReader) -> Result<Option<ClusterRow>, StoreError> {
     tables::get(read, &ClusterKey {})
 }
 
@@ -64,7 +64,7 @@ pub fn restore_origin(read: &dyn StoreReader) -> Result<Option<RestoreOrigin>, S
 }
 
 /// Returns the last log entry at which the nodes compared their states.
-pub fn last_verification(read: &dyn StoreReader) -> Result<Option<VerificationPoint>, StoreError> {
+pub fn last_state_comparison_point(read: &dyn StoreReader) -> Result<Option<VerificationPoint>, StoreError> {
     tables::get(read, &VerificationKey {})
 }
 

@@ -18,13 +18,13 @@ use crate::txn::Txn;
 
 /// The attempts that an entry records.
 #[derive(Default)]
-pub(crate) struct RecordOrderWriter {
+pub(crate) struct AttemptOrderIndexWriter {
     tenants: BTreeMap<(Partition, TenantNo), Vec<RecordedAttempt>>,
 }
 
-impl RecordOrderWriter {
+impl AttemptOrderIndexWriter {
     /// Adds a recorded attempt.
-    pub(crate) fn add(&mut self, key: &AttemptKey) {
+    pub(crate) fn add_attempt(&mut self, key: &AttemptKey) {
         let tenant_attempts = self.tenants.entry((key.partition, key.tenant)).or_default();
         tenant_attempts.push(RecordedAttempt {
             destination: key.destination,
@@ -38,7 +38,7 @@ impl RecordOrderWriter {
 
     /// Writes one row per tenant. `now` and `index` never decrease along the log, so each row sorts after all earlier
     /// ones.
-    pub(crate) fn write(self, txn: &mut Txn<'_>, now: Timestamp, index: u64) {
+    pub(crate) fn write_index_rows(self, txn: &mut Txn<'_>, now: Timestamp, index: u64) {
         for ((partition, tenant), attempts) in self.tenants {
             let key = AttemptsByRecordKey {
                 day: now.day(),

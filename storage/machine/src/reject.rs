@@ -32,7 +32,7 @@ pub(crate) fn limit_reached(resource: &str, limit: u64) -> Response {
 }
 
 /// Rejects a command because the object no longer has the expected version.
-pub(crate) fn version_moved(current: u64) -> Response {
+pub(crate) fn version_conflict(current: u64) -> Response {
     Response::Rejected(Rejection::VersionMoved { current })
 }
 
@@ -46,7 +46,7 @@ pub(crate) fn not_empty(kind: &str, id: impl Display, contents: String) -> Respo
 }
 
 /// Rejects a command because its tenant is being removed.
-pub(crate) fn tenant_deleting(id: impl Display) -> Response {
+pub(crate) fn tenant_being_removed(id: impl Display) -> Response {
     Response::Rejected(Rejection::TenantDeleting { id: id.to_string() })
 }
 

@@ -74,12 +74,12 @@ pub(crate) const EMPTY_CONTENT_HASH: u128 = 0;
 
 /// Returns the response to a repeated request, or a rejection if its id was used with different content. Returns `None`
 /// if the request is new and must be executed.
-pub(crate) fn stored_response(
+pub(crate) fn response_if_repeated(
     read: &dyn StoreReader,
     request: &RequestIdentity<'_>,
     content_hash: u128,
 ) -> Result<Option<Response>, StoreError> {
-    let Some(known) = find_stored(read, request)? else {
+    let Some(known) = find_stored_result(read, request)? else {
         return Ok(None);
     };
     if known.content_hash != content_hash {
@@ -110,7 +110,7 @@ pub(crate) fn store_result(
             result,
             at: context.now,
         };
-        tables::put_marker(context.txn, &key.expiry_key(context.now));
+        tables::put_empty_row(context.txn, &key.expiry_key(context.now));
         tables::put(context.txn, &key, &known);
     }
     build_response(request, &result)
@@ -122,7 +122,7 @@ pub(crate) fn content_hash<T: WireMessage<Message: Message>>(bare: &T) -> u128 {
 }
 
 /// Returns the stored result of a request, if there is one.
-pub(crate) fn find_stored(
+pub(crate) fn find_stored_result(
     read: &dyn StoreReader,
     request: &RequestIdentity<'_>,
 ) -> Result<Option<StoredRequest>, StoreError> {

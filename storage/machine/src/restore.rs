@@ -30,7 +30,7 @@ pub fn restore(
     term: u64,
     index: LogIndex,
 ) -> Result<(), StoreError> {
-    let data_time = query::clock(txn)?;
+    let data_time = query::cluster_time(txn)?;
     // Keep the hash key, because stored idempotency keys are looked up with it.
     tables::put(txn, &ClusterKey {}, &ClusterRow { cluster, ..source });
     tables::put(
@@ -55,7 +55,7 @@ pub fn restore(
         batches: Vec::new(),
     };
     let current = format::current(txn)?;
-    let id_offset = id_offset::for_entry(txn, term, index, data_time)?;
+    let id_offset = id_offset::ensure_offset_for_entry(txn, term, index, data_time)?;
     let mut context = ApplyContext::new(txn, &entry, data_time, id_offset, current);
     context.advance_clock();
     // Raise the data format to 2. In format 1, the new cluster would reuse the event ids that the source cluster issued
@@ -67,7 +67,7 @@ pub fn restore(
             epoch: Epoch(ownership.epoch.0 + 1),
             moving_to: None,
         };
-        context.put_ownership(shard, &unowned);
+        context.put_shard_ownership(shard, &unowned);
     }
     for (key, mut destination) in
         tables::read_rows::<DestinationKey>(context.txn, KeyRange::prefix(&[]), usize::MAX)?
@@ -75,7 +75,7 @@ pub fn restore(
         destination.held_since.get_or_insert(data_time);
         context.put_destination(key.partition, key.tenant, &destination);
     }
-    context.finish().map(drop)
+    context.write_deferred_rows().map(drop)
 }
 
 fn clear_table<K: TableKey>(txn: &mut Txn<'_>) -> Result<(), StoreError> {

@@ -110,7 +110,7 @@ pub(crate) fn put<K: RowKey>(txn: &mut Txn<'_>, key: &K, value: &K::Value) {
 }
 
 /// Sets a row that has no value.
-pub(crate) fn put_marker<K: MarkerKey>(txn: &mut Txn<'_>, key: &K) {
+pub(crate) fn put_empty_row<K: MarkerKey>(txn: &mut Txn<'_>, key: &K) {
     txn.put(K::TABLE, key.encode(), Bytes::new());
 }
 
@@ -189,15 +189,15 @@ pub(crate) fn continue_if(condition: bool) -> ControlFlow<()> {
 /// Decodes a stored key.
 pub(crate) fn decode_key<K: TableKey>(key: &[u8]) -> Result<K, StoreError> {
     K::decode(key)
-        .ok_or_else(|| damaged_error(K::TABLE, key, "the key does not have this table's key format"))
+        .ok_or_else(|| corrupt_row_error(K::TABLE, key, "the key does not have this table's key format"))
 }
 
 fn decode_value<K: RowKey>(key: &[u8], value: Bytes) -> Result<K::Value, StoreError> {
-    decode(value).map_err(|error| unreadable_error(K::TABLE, key, &error))
+    decode(value).map_err(|error| undecodable_row_error(K::TABLE, key, &error))
 }
 
 /// Returns the error for a row whose value cannot be decoded.
-pub(crate) fn unreadable_error(table: Table, key: &[u8], error: &DecodeError) -> StoreError {
+pub(crate) fn undecodable_row_error(table: Table, key: &[u8], error: &DecodeError) -> StoreError {
     let key = to_hex(key);
     let detail = error.full_message();
     if error.is_from_newer_version() {
@@ -208,7 +208,7 @@ pub(crate) fn unreadable_error(table: Table, key: &[u8], error: &DecodeError) ->
 }
 
 /// Returns the error for a row that is inconsistent or missing.
-pub(crate) fn damaged_error(table: Table, key: &[u8], detail: &str) -> StoreError {
+pub(crate) fn corrupt_row_error(table: Table, key: &[u8], detail: &str) -> StoreError {
     StoreError::Damaged {
         table,
         key: to_hex(key),
@@ -236,9 +236,9 @@ mod tests {
         let damaged =
             decode::<pushrail_model::delivery::Delivery>(Bytes::from_static(&[0x08, 0xff, 0xff, 0xff, 0x7f]));
 
-        let error = unreadable_error(Table::Deliveries, &[1], &newer.unwrap_err());
+        let error = undecodable_row_error(Table::Deliveries, &[1], &newer.unwrap_err());
         assert!(matches!(error, StoreError::UnknownRow { .. }), "{error}");
-        let error = unreadable_error(Table::Deliveries, &[1], &damaged.unwrap_err());
+        let error = undecodable_row_error(Table::Deliveries, &[1], &damaged.unwrap_err());
         assert!(matches!(error, StoreError::Damaged { .. }), "{error}");
     }
 }

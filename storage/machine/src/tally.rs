@@ -13,12 +13,12 @@ use pushrail_model::time::Timestamp;
 use crate::keys::{CauseCountKey, DestinationCountsKey, MinuteCountsKey, ShardCountKey, TableKey};
 use crate::store::{StoreError, StoreReader};
 use crate::tables::counts::{CauseCount, DestinationCounts, ShardCount};
-use crate::tables::{self, damaged_error};
+use crate::tables::{self, corrupt_row_error};
 use crate::txn::Txn;
 
 /// How an attempt ended its delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FinalState {
+pub(crate) enum FinalDeliveryState {
     /// The delivery succeeded.
     Delivered,
     /// The delivery became a dead letter.
@@ -49,32 +49,47 @@ struct CounterDeltas {
 
 impl PendingCounters {
     /// Counts a delivery that enters `state`.
-    pub(crate) fn increment_state(&mut self, shard: ShardId, delivery: &DeliveryKey, state: DeliveryState) {
-        self.adjust_state(shard, delivery, state, 1);
+    pub(crate) fn increment_state_count(
+        &mut self,
+        shard: ShardId,
+        delivery: &DeliveryKey,
+        state: DeliveryState,
+    ) {
+        self.adjust_state_count(shard, delivery, state, 1);
     }
 
     /// Counts a delivery that leaves `state`.
-    pub(crate) fn decrement_state(&mut self, shard: ShardId, delivery: &DeliveryKey, state: DeliveryState) {
-        self.adjust_state(shard, delivery, state, -1);
+    pub(crate) fn decrement_state_count(
+        &mut self,
+        shard: ShardId,
+        delivery: &DeliveryKey,
+        state: DeliveryState,
+    ) {
+        self.adjust_state_count(shard, delivery, state, -1);
     }
 
     /// Increments the number of dead letters with one cause. This is called for each new dead letter, and for each
     /// existing dead letter that `CountCauses` finds.
-    pub(crate) fn increment_cause(&mut self, key: CauseCountKey) {
+    pub(crate) fn increment_cause_count(&mut self, key: CauseCountKey) {
         *self.causes.entry(key).or_default() += 1;
     }
 
     /// Decrements the number of dead letters with one cause.
-    pub(crate) fn decrement_cause(&mut self, key: CauseCountKey) {
+    pub(crate) fn decrement_cause_count(&mut self, key: CauseCountKey) {
         *self.causes.entry(key).or_default() -= 1;
     }
 
     /// Counts an attempt. `ended` is the delivery's final state, if the attempt ended it.
-    pub(crate) fn count_attempt(&mut self, attempt: &Attempt, ended: Option<FinalState>, now: Timestamp) {
+    pub(crate) fn count_attempt(
+        &mut self,
+        attempt: &Attempt,
+        ended: Option<FinalDeliveryState>,
+        now: Timestamp,
+    ) {
         let latest = &mut self.deltas_mut(&attempt.delivery).latest;
         let mut counted = AttemptCounters {
-            delivered: u64::from(ended == Some(FinalState::Delivered)),
-            dead: u64::from(ended == Some(FinalState::Dead)),
+            delivered: u64::from(ended == Some(FinalDeliveryState::Delivered)),
+            dead: u64::from(ended == Some(FinalDeliveryState::Dead)),
             total_duration: attempt.duration,
             slowest: attempt.duration,
             ..AttemptCounters::default()
@@ -138,7 +153,7 @@ impl PendingCounters {
         apply_delta(key, counts.scheduled, delta)
     }
 
-    fn adjust_state(&mut self, shard: ShardId, delivery: &DeliveryKey, state: DeliveryState, by: i64) {
+    fn adjust_state_count(&mut self, shard: ShardId, delivery: &DeliveryKey, state: DeliveryState, by: i64) {
         if let DeliveryState::Scheduled { .. } = state {
             *self.shards.entry(shard).or_default() += by;
         }
@@ -155,7 +170,7 @@ impl PendingCounters {
 
     /// Counts that a finished delivery's row was deleted. The total for the delivery's state, such as `delivered`, does
     /// not decrease.
-    pub(crate) fn count_deletion(&mut self, delivery: &DeliveryKey, state: DeliveryState) {
+    pub(crate) fn count_deleted_delivery(&mut self, delivery: &DeliveryKey, state: DeliveryState) {
         let deltas = self.deltas_mut(delivery);
         match state {
             DeliveryState::Delivered { .. } => deltas.delivered_dropped += 1,
@@ -242,5 +257,5 @@ impl PendingCounters {
 fn apply_delta<K: TableKey>(key: &K, count: u64, delta: i64) -> Result<u64, StoreError> {
     count
         .checked_add_signed(delta)
-        .ok_or_else(|| damaged_error(K::TABLE, &key.encode(), "a counter would fall below zero"))
+        .ok_or_else(|| corrupt_row_error(K::TABLE, &key.encode(), "a counter would fall below zero"))
 }

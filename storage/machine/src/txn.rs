@@ -79,13 +79,13 @@ impl<'a> Txn<'a> {
     }
 
     /// Returns the number of rows that are put or deleted individually.
-    pub fn row_count(&self) -> usize {
+    pub fn pending_row_count(&self) -> usize {
         self.pending.iter().map(|pending| pending.rows.len()).sum()
     }
 
     /// Returns the number of pending range deletions. Many of them slow down reads: unless a row has its own pending
     /// write, reading it checks every deleted range of its table.
-    pub fn range_count(&self) -> usize {
+    pub fn range_deletion_count(&self) -> usize {
         self.pending.iter().map(|pending| pending.cleared.len()).sum()
     }
 
@@ -143,9 +143,9 @@ impl StoreReader for Txn<'_> {
         let mut overlay = ScanOverlay::new(rows, range.direction);
         let mut ended = false;
         self.base.scan(table, range, &mut |key, value| {
-            let flow = if overlay.emit_before(key, visitor)?.is_break() {
+            let flow = if overlay.visit_pending_before(key, visitor)?.is_break() {
                 ControlFlow::Break(())
-            } else if overlay.emit_override(key, visitor)? {
+            } else if overlay.visit_pending_override(key, visitor)? {
                 overlay.flow
             } else if pending.is_range_deleted(key) {
                 ControlFlow::Continue(())
@@ -158,7 +158,7 @@ impl StoreReader for Txn<'_> {
         if ended {
             Ok(())
         } else {
-            overlay.emit_remaining(visitor)
+            overlay.visit_remaining_pending(visitor)
         }
     }
 }
@@ -188,7 +188,7 @@ impl<'t> ScanOverlay<'t> {
     }
 
     /// Visits the pending rows that come before `key`, which is the next row of the underlying store.
-    fn emit_before(
+    fn visit_pending_before(
         &mut self,
         key: &[u8],
         visitor: &mut RowVisitor<'_>,
@@ -210,7 +210,11 @@ impl<'t> ScanOverlay<'t> {
 
     /// Returns whether a pending put or deletion overrides the stored row at `key`. For a put, this also calls
     /// `visitor` with the new row.
-    fn emit_override(&mut self, key: &[u8], visitor: &mut RowVisitor<'_>) -> Result<bool, StoreError> {
+    fn visit_pending_override(
+        &mut self,
+        key: &[u8],
+        visitor: &mut RowVisitor<'_>,
+    ) -> Result<bool, StoreError> {
         let Some((pending_key, row)) = self
             .rows
             .next_if(|(pending_key, _)| pending_key.as_slice() == key)
@@ -224,7 +228,7 @@ impl<'t> ScanOverlay<'t> {
     }
 
     /// Visits the pending rows that remain after the scan of the underlying store has ended.
-    fn emit_remaining(mut self, visitor: &mut RowVisitor<'_>) -> Result<(), StoreError> {
+    fn visit_remaining_pending(mut self, visitor: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         for (pending_key, row) in self.rows {
             if let Some(value) = row {
                 self.flow = visitor(pending_key, value)?;

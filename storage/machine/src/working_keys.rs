@@ -9,7 +9,7 @@ use crate::context::ApplyContext;
 use crate::erasure::{self, ErasureKind};
 use crate::keys::{TableKey, WorkingKeyRowKey};
 use crate::store::{StoreError, StoreReader};
-use crate::tables::{self, RowKey, damaged_error};
+use crate::tables::{self, RowKey, corrupt_row_error};
 
 /// The key that decrypts a private event, and the number of scheduled or dead deliveries that need the key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ impl RowKey for WorkingKeyRowKey {
 }
 
 /// Returns the key that decrypts the private event of the delivery `delivery_key`, if the key is still stored.
-pub(crate) fn get(
+pub(crate) fn get_decryption_key(
     read: &dyn StoreReader,
     delivery_key: &DeliveryKey,
 ) -> Result<Option<WorkingKey>, StoreError> {
@@ -34,7 +34,11 @@ pub(crate) fn get(
 
 /// Stores the key of a private event that has no stored key, with a reference count of zero. The caller must then
 /// schedule a delivery of the event, which increments the count.
-pub(crate) fn insert(context: &mut ApplyContext<'_, '_>, delivery_key: &DeliveryKey, key: &WorkingKey) {
+pub(crate) fn insert_decryption_key(
+    context: &mut ApplyContext<'_, '_>,
+    delivery_key: &DeliveryKey,
+    key: &WorkingKey,
+) {
     tables::put(
         context.txn,
         &storage_key(delivery_key),
@@ -58,7 +62,7 @@ pub(crate) fn update_ref_count(
     }
     let row_key = storage_key(delivery_key);
     let missing = || {
-        damaged_error(
+        corrupt_row_error(
             WorkingKeyRowKey::TABLE,
             &row_key.encode(),
             "the decryption key of a private event is missing, although a delivery needs it",

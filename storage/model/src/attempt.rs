@@ -108,7 +108,7 @@ pub struct Attempt {
 
 impl Attempt {
     /// Returns a compact reference to this attempt. The delivery stores the reference to find the attempt's record.
-    pub fn to_mark(&self) -> AttemptMark {
+    pub fn to_attempt_ref(&self) -> AttemptMark {
         AttemptMark {
             start: self.start,
             run: self.run,

@@ -169,7 +169,7 @@ impl Destination {
 
     /// Returns the total time that the destination has spent paused or disabled up to `now`, including a pause that is
     /// still in progress.
-    pub fn total_held_time(&self, now: Timestamp) -> Span {
+    pub fn total_paused_or_disabled_time(&self, now: Timestamp) -> Span {
         match self.held_since {
             Some(since) => self.held.plus(now.since(since)),
             None => self.held,

@@ -122,7 +122,7 @@ impl NewEvent {
     }
 
     /// Returns each decision together with its filter's error message, if the filter failed.
-    pub fn decisions_with_errors(&self) -> impl Iterator<Item = (&RoutingDecision, Option<&str>)> {
+    pub fn decisions_with_filter_errors(&self) -> impl Iterator<Item = (&RoutingDecision, Option<&str>)> {
         let mut errors = self.filter_errors.iter().map(String::as_str);
         self.decisions.iter().map(move |decision| {
             let failed = decision.reason == DecisionReason::FilterFailed;
@@ -134,7 +134,7 @@ impl NewEvent {
     /// filter failed, or if another route to `destination` matched.
     pub fn filter_error(&self, destination: DestinationNo) -> Option<&str> {
         let own = || {
-            self.decisions_with_errors()
+            self.decisions_with_filter_errors()
                 .filter(|(decision, _)| decision.destination == destination)
         };
         let matched = own().any(|(decision, _)| decision.reason == DecisionReason::Matched);

@@ -86,7 +86,7 @@ impl LatestAttempts {
         self.failures = self.failures.saturating_add(1);
         self.failing_since.get_or_insert(failure.at);
         self.last_failure = Some(failure);
-        self.update_failing();
+        self.update_failing_status();
     }
 
     /// Merges this summary with the summary of later attempts.
@@ -107,7 +107,7 @@ impl LatestAttempts {
             failing: self.failing.or(later.failing),
             ..self
         };
-        both.update_failing();
+        both.update_failing_status();
         both
     }
 
@@ -117,13 +117,13 @@ impl LatestAttempts {
     }
 
     /// Whether the last failure affects all events: the credential was rejected, or the target does not exist.
-    fn is_auth_or_missing_failure(&self) -> bool {
+    fn is_auth_or_not_found_failure(&self) -> bool {
         self.last_failure
             .is_some_and(|last| matches!(last.cause, Cause::Auth | Cause::Missing))
     }
 
-    fn update_failing(&mut self) {
-        if self.failures >= FAILING_FAILURES || self.is_auth_or_missing_failure() {
+    fn update_failing_status(&mut self) {
+        if self.failures >= FAILING_FAILURES || self.is_auth_or_not_found_failure() {
             self.failing = self.failing.or(self.last_failure.map(|last| last.at));
         }
     }
@@ -204,7 +204,7 @@ impl HealthInputs {
         let recovering = self.latest.recovered.is_some() && failures == 0;
         if self.disabled {
             (Health::Failing, Reason::Disabled)
-        } else if self.latest.is_auth_or_missing_failure() {
+        } else if self.latest.is_auth_or_not_found_failure() {
             (Health::Failing, Reason::AuthOrMissing)
         } else if self.latest.failing.is_some() {
             (Health::Failing, Reason::Failures)

@@ -73,7 +73,7 @@ name!(
 );
 impl TenantId {
     /// Returns the empty id, which the change log uses for changes to the cluster itself. Callers cannot use it.
-    pub fn none() -> Self {
+    pub fn cluster_scope() -> Self {
         Self(Arc::from(""))
     }
 }

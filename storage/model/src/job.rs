@@ -99,7 +99,7 @@ pub struct JobOutcome {
 
 impl JobOutcome {
     /// Returns how many of the job's `taken` deliveries have not been attempted yet.
-    pub fn pending(self, taken: u64) -> u64 {
+    pub fn unattempted_count(self, taken: u64) -> u64 {
         taken.saturating_sub(self.delivered + self.failed + self.retrying + self.cancelled)
     }
 }

@@ -91,7 +91,7 @@ pub struct Observed {
 
 impl Observed {
     /// Clears the fields that may quote a payload. Returns whether any of them had content.
-    pub fn erase(&mut self) -> bool {
+    pub fn erase_payload_excerpts(&mut self) -> bool {
         let had_any = !self.excerpt.is_empty() || !self.detail.is_empty();
         (self.excerpt, self.detail) = (Bytes::new(), String::new());
         (self.excerpt_cut, self.excerpt_sealed) = (false, false);

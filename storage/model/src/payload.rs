@@ -28,7 +28,7 @@ pub struct Payload {
 
 impl Payload {
     /// Whether the payload is encrypted.
-    pub fn is_sealed(&self) -> bool {
+    pub fn is_encrypted(&self) -> bool {
         self.encoding == Encoding::Age
     }
 }

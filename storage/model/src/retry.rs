@@ -89,7 +89,7 @@ impl RetryPolicy {
     }
 
     /// Returns the delay after attempt `number` has failed, or `None` if no retry is left.
-    pub fn delay(&self, number: AttemptNumber, jitter: Jitter) -> Option<Span> {
+    pub fn delay_after_attempt(&self, number: AttemptNumber, jitter: Jitter) -> Option<Span> {
         let retry = number.0.checked_sub(1)?;
         match &self.waits {
             RetryDelays::Exponential {
@@ -120,7 +120,7 @@ mod tests {
     fn default_backoff_quadruples_up_to_cap() {
         let policy = RetryPolicy::default();
         let waits: Vec<u64> = (1..=11)
-            .map_while(|number| policy.delay(AttemptNumber(number), Jitter::FULL))
+            .map_while(|number| policy.delay_after_attempt(AttemptNumber(number), Jitter::FULL))
             .map(|wait| wait.0 / 1_000_000)
             .collect();
 
@@ -135,7 +135,7 @@ mod tests {
         let policy = RetryPolicy::default();
         for random in [0, 1, 499_999, 500_000, 500_001, u32::MAX] {
             let wait = policy
-                .delay(AttemptNumber(1), Jitter::from_random(random))
+                .delay_after_attempt(AttemptNumber(1), Jitter::from_random(random))
                 .unwrap();
             assert!((2_500_000..=5_000_000).contains(&wait.0), "{random}: {wait}");
         }
@@ -150,7 +150,10 @@ mod tests {
         };
         let jitter = Jitter::from_random(0);
 
-        assert_eq!(policy.delay(AttemptNumber(2), jitter), Some(Span::from_secs(7)));
-        assert_eq!(policy.delay(AttemptNumber(3), jitter), None);
+        assert_eq!(
+            policy.delay_after_attempt(AttemptNumber(2), jitter),
+            Some(Span::from_secs(7))
+        );
+        assert_eq!(policy.delay_after_attempt(AttemptNumber(3), jitter), None);
     }
 }

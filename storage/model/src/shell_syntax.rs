@@ -11,7 +11,7 @@ const ADDRESS: &str = "expected a path, not a URL: remove file://";
 
 /// Checks a path, name, address or number for stray quotes, whitespace, comments, variables and the like. Returns a
 /// message that explains the problem, or `None` if there is none.
-pub fn find_problem(text: &str) -> Option<&'static str> {
+pub fn describe_stray_shell_syntax(text: &str) -> Option<&'static str> {
     let trimmed = text.trim_matches(is_blank);
     let variable = text.starts_with('$') || text.contains("${") || text.contains("$(");
     if trimmed.starts_with(is_quote) || trimmed.ends_with(is_quote) {
@@ -70,7 +70,7 @@ mod tests {
             ("$HOME/data", Some(UNEXPANDED)),
             ("/srv/${NODE}", Some(UNEXPANDED)),
         ] {
-            assert_eq!(find_problem(text), expected, "{text:?}");
+            assert_eq!(describe_stray_shell_syntax(text), expected, "{text:?}");
         }
         assert_eq!(check_enclosing_quotes("\"ann\""), Some(QUOTED));
         assert_eq!(check_enclosing_quotes("Bob \"the Builder\""), None);

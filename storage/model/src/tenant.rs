@@ -64,12 +64,12 @@ pub struct Profile {
 
 impl Tenant {
     /// Returns the initial version for a new object of this tenant.
-    pub fn first_version(&self) -> u64 {
+    pub fn initial_object_version(&self) -> u64 {
         self.spent_version + 1
     }
 
     /// Records that an object was removed at `version`.
-    pub fn retire_version(&mut self, version: u64) {
+    pub fn record_removed_object_version(&mut self, version: u64) {
         self.spent_version = self.spent_version.max(version);
     }
 }

@@ -13,7 +13,7 @@ pub struct InvalidEncoding {
 }
 
 /// Decodes text and removes byte-order marks.
-pub fn decode(bytes: Vec<u8>) -> Result<String, InvalidEncoding> {
+pub fn decode_utf8_or_utf16(bytes: Vec<u8>) -> Result<String, InvalidEncoding> {
     let text = match bytes.as_slice() {
         [0xff, 0xfe, units @ ..] => decode_utf16(units, u16::from_le_bytes)?,
         [0xfe, 0xff, units @ ..] => decode_utf16(units, u16::from_be_bytes)?,
@@ -26,7 +26,7 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, InvalidEncoding> {
     };
     // UTF-16 without a byte-order mark decodes as UTF-8 that contains zero bytes, so reject zero bytes.
     if let Some((before, _)) = text.split_once('\0') {
-        return Err(encoding_error_after(before));
+        return Err(encoding_error_after_prefix(before));
     }
     if !text.contains(BYTE_ORDER_MARK) {
         return Ok(text);
@@ -40,15 +40,15 @@ fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, Invali
     let (pairs, rest) = bytes.as_chunks::<2>();
     let mut text = String::with_capacity(pairs.len());
     for character in char::decode_utf16(pairs.iter().map(|pair| unit(*pair))) {
-        text.push(character.map_err(|_| encoding_error_after(&text))?);
+        text.push(character.map_err(|_| encoding_error_after_prefix(&text))?);
     }
     match rest {
         [] => Ok(text),
-        _ => Err(encoding_error_after(&text)),
+        _ => Err(encoding_error_after_prefix(&text)),
     }
 }
 
-fn encoding_error_after(valid: &str) -> InvalidEncoding {
+fn encoding_error_after_prefix(valid: &str) -> InvalidEncoding {
     InvalidEncoding {
         line: 1 + valid.matches('\n').count(),
     }
@@ -74,9 +74,9 @@ mod tests {
             encode_utf16(&marked, u16::to_le_bytes),
             encode_utf16(&marked, u16::to_be_bytes),
         ] {
-            assert_eq!(decode(saved).as_deref(), Ok(text));
+            assert_eq!(decode_utf8_or_utf16(saved).as_deref(), Ok(text));
         }
-        assert_eq!(decode(b"\xef\xbb\xbf".to_vec()).as_deref(), Ok(""));
+        assert_eq!(decode_utf8_or_utf16(b"\xef\xbb\xbf".to_vec()).as_deref(), Ok(""));
     }
 
     #[test]
@@ -90,7 +90,7 @@ mod tests {
             (vec![0xff, 0xfe, 0x00, 0xd8], 1),
             (b"a\n\nb\0".to_vec(), 3),
         ] {
-            assert_eq!(decode(bytes), Err(InvalidEncoding { line }));
+            assert_eq!(decode_utf8_or_utf16(bytes), Err(InvalidEncoding { line }));
         }
     }
 }

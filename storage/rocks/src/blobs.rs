@@ -104,7 +104,7 @@ fn verify_file(path: &Path) -> io::Result<Option<BlobDamage>> {
         if length - at - (RECORD_HEADER_BYTES as u64) < body {
             return Ok(Some(BlobDamage::Truncated(at)));
         }
-        if mask_crc(read_checksum(&mut file, body)?) != read_u32_le(&header[28..]) {
+        if mask_crc(checksum_next_bytes(&mut file, body)?) != read_u32_le(&header[28..]) {
             return Ok(Some(BlobDamage::Corrupt(at)));
         }
         at += RECORD_HEADER_BYTES as u64 + body;
@@ -113,7 +113,7 @@ fn verify_file(path: &Path) -> io::Result<Option<BlobDamage>> {
     Ok(Some(BlobDamage::Truncated(at)))
 }
 
-fn read_checksum(file: &mut impl Read, length: u64) -> io::Result<u32> {
+fn checksum_next_bytes(file: &mut impl Read, length: u64) -> io::Result<u32> {
     let mut sum = 0;
     let mut left = file.take(length);
     let mut buffer = vec![

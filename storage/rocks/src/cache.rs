@@ -13,7 +13,7 @@ use smallvec::SmallVec;
 
 use crate::layout::{META, family_and_prefix};
 use crate::store::MetadataRows;
-use crate::view::stored_key;
+use crate::view::prefixed_key;
 
 /// A row's key, including its table's prefix. Almost all keys are short enough to need no heap allocation.
 pub(crate) type StoredKey = SmallVec<[u8; 48]>;
@@ -87,7 +87,7 @@ impl RowCache {
     }
 
     /// Updates the cache with the changes of the next commit, and returns that commit's number.
-    pub(crate) fn commit(&mut self, changes: &[WriteOp], meta: &MetadataRows) -> u64 {
+    pub(crate) fn apply_commit(&mut self, changes: &[WriteOp], meta: &MetadataRows) -> u64 {
         self.commit += 1;
         let commit = self.commit;
         for change in changes {
@@ -95,12 +95,12 @@ impl RowCache {
                 WriteOp::Put { table, key, value } if is_cached_table(*table) => {
                     self.put(
                         commit,
-                        stored_key(family_and_prefix(*table).1, key),
+                        prefixed_key(family_and_prefix(*table).1, key),
                         Some(value.clone()),
                     );
                 }
                 WriteOp::Delete { table, key } if is_cached_table(*table) => {
-                    self.put(commit, stored_key(family_and_prefix(*table).1, key), None);
+                    self.put(commit, prefixed_key(family_and_prefix(*table).1, key), None);
                 }
                 WriteOp::DeleteRange { table, .. } if is_cached_table(*table) => {
                     *self = Self {
@@ -112,7 +112,11 @@ impl RowCache {
             }
         }
         for (key, value) in meta {
-            self.put(commit, stored_key(META, key), Some(Bytes::copy_from_slice(value)));
+            self.put(
+                commit,
+                prefixed_key(META, key),
+                Some(Bytes::copy_from_slice(value)),
+            );
         }
         commit
     }
@@ -142,7 +146,7 @@ mod tests {
     fn full_cache_keeps_hot_rows_within_size_limit() {
         let mut cache = RowCache::default();
         let value = Some(Bytes::from(vec![7; 1024]));
-        let key = |number: u32| stored_key(1, &number.to_be_bytes());
+        let key = |number: u32| prefixed_key(1, &number.to_be_bytes());
 
         for number in 0..50_000 {
             cache.put(0, key(number), value.clone());
@@ -160,7 +164,7 @@ mod tests {
         let tables = [Table::Tenants, Table::Destinations, Table::DestinationCounts];
         let keys = || {
             (0..20_000_u32).flat_map(|number| {
-                tables.map(|table| stored_key(family_and_prefix(table).1, &number.to_be_bytes()))
+                tables.map(|table| prefixed_key(family_and_prefix(table).1, &number.to_be_bytes()))
             })
         };
 

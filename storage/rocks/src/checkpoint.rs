@@ -41,7 +41,7 @@ impl Checkpoint {
     }
 
     /// Reads a metadata row from the checkpoint.
-    pub fn meta(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.open()?.meta(key)
+    pub fn read_metadata_row(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.open()?.read_metadata_row(key)
     }
 }

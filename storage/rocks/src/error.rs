@@ -7,9 +7,9 @@ use pushrail_machine::store::StoreError;
 
 use crate::blobs;
 
-/// Like [`store_error`], but for a read of the database in `dir`. If RocksDB reports corruption without naming a file,
+/// Like [`store_error_mapper`], but for a read of the database in `dir`. If RocksDB reports corruption without naming a file,
 /// the conversion searches for the corrupt blob file and adds its name to the error.
-pub(crate) fn read_error(
+pub(crate) fn read_error_mapper(
     dir: &Path,
     operation: impl Into<String>,
 ) -> impl FnOnce(rocksdb::Error) -> StoreError {
@@ -30,12 +30,12 @@ pub(crate) fn read_error(
             },
             (false, _) => operation,
         };
-        store_error(operation)(error)
+        store_error_mapper(operation)(error)
     }
 }
 
 /// Returns a function that converts a RocksDB error, with `operation` as the operation that failed.
-pub(crate) fn store_error(operation: impl Into<String>) -> impl FnOnce(rocksdb::Error) -> StoreError {
+pub(crate) fn store_error_mapper(operation: impl Into<String>) -> impl FnOnce(rocksdb::Error) -> StoreError {
     let operation = operation.into();
     move |error| {
         let text = error.as_ref();

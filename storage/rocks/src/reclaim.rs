@@ -11,7 +11,7 @@ use std::sync::{MutexGuard, TryLockError};
 use pushrail_machine::store::{StoreError, Table, WriteOp};
 use rocksdb::{BottommostLevelCompaction, properties};
 
-use crate::error::{read_error, store_error};
+use crate::error::{read_error_mapper, store_error_mapper};
 use crate::layout::{BLOB_BYTES_MIN, BLOB_GC_AGE_CUTOFF, TableFamily, family_and_prefix};
 use crate::rewrite::SequenceNumber;
 use crate::store::RocksStore;
@@ -49,14 +49,14 @@ pub(crate) struct DeletionTracker {
 
 impl RocksStore {
     /// Whether rows of this family may have been deleted since [`RocksStore::compact_deleted`] last ran.
-    pub fn has_deletions(&self, column_family: TableFamily) -> bool {
-        let DeletionTracker { last, compacted } = self.deletions();
+    pub fn has_uncompacted_deletions(&self, column_family: TableFamily) -> bool {
+        let DeletionTracker { last, compacted } = self.deletion_tracker();
         last[column_family as usize].load(Ordering::Relaxed)
             > compacted[column_family as usize].load(Ordering::Relaxed)
     }
 
     /// Returns the size of a column family's table files. Compacting the family rewrites up to this many bytes.
-    pub fn table_bytes(&self, column_family: TableFamily) -> Result<u64, StoreError> {
+    pub fn sst_file_bytes(&self, column_family: TableFamily) -> Result<u64, StoreError> {
         self.int_property(Some(column_family), properties::LIVE_SST_FILES_SIZE)
     }
 
@@ -70,18 +70,18 @@ impl RocksStore {
         available_bytes: u64,
     ) -> Result<ReclaimOutcome, StoreError> {
         self.run_cancellable(|| {
-            let Some(_alone) = self.try_lock_blob_cutoff() else {
+            let Some(_alone) = self.try_lock_blob_gc_cutoff() else {
                 return Ok(ReclaimOutcome::Skipped);
             };
-            let before = self.table_bytes(column_family)?;
+            let before = self.sst_file_bytes(column_family)?;
             self.flush_unless_cancelled()?;
             let available_bytes =
-                available_bytes.saturating_sub(self.table_bytes(column_family)?.saturating_sub(before));
-            if self.estimate_output_bytes(column_family, available_bytes)? > available_bytes {
+                available_bytes.saturating_sub(self.sst_file_bytes(column_family)?.saturating_sub(before));
+            if self.estimate_compaction_output_bytes(column_family, available_bytes)? > available_bytes {
                 return Ok(ReclaimOutcome::InsufficientSpace);
             }
             self.compact_in_pieces(column_family, 0.0)?;
-            self.deletions().compacted[column_family as usize].store(sequence.0, Ordering::Relaxed);
+            self.deletion_tracker().compacted[column_family as usize].store(sequence.0, Ordering::Relaxed);
             Ok(ReclaimOutcome::Done)
         })
     }
@@ -94,17 +94,18 @@ impl RocksStore {
         available_bytes: u64,
     ) -> Result<ReclaimOutcome, StoreError> {
         self.run_cancellable(|| {
-            let Some(_alone) = self.try_lock_blob_cutoff() else {
+            let Some(_alone) = self.try_lock_blob_gc_cutoff() else {
                 return Ok(ReclaimOutcome::Skipped);
             };
             let files = self.blob_files()?;
-            let worthwhile = files_worth_rewriting(&files, self.table_bytes(TableFamily::Events)?, cost_max);
+            let worthwhile =
+                files_worth_rewriting(&files, self.sst_file_bytes(TableFamily::Events)?, cost_max);
             if worthwhile.is_empty() {
                 return Ok(ReclaimOutcome::Skipped);
             }
             let available_bytes = available_bytes
-                .saturating_sub(self.estimate_output_bytes(TableFamily::Events, available_bytes)?);
-            let count = count_fitting_files(worthwhile, available_bytes);
+                .saturating_sub(self.estimate_compaction_output_bytes(TableFamily::Events, available_bytes)?);
+            let count = count_files_fitting_free_space(worthwhile, available_bytes);
             if count == 0 {
                 return Ok(ReclaimOutcome::InsufficientSpace);
             }
@@ -117,7 +118,7 @@ impl RocksStore {
     }
 
     /// Records which column families a commit deleted rows from.
-    pub(crate) fn record_deletions(&self, changes: &[WriteOp]) {
+    pub(crate) fn record_commit_deletions(&self, changes: &[WriteOp]) {
         let mut deleted = [false; TableFamily::ALL.len()];
         for column_family in changes.iter().filter_map(family_to_reclaim) {
             deleted[column_family as usize] = true;
@@ -126,16 +127,17 @@ impl RocksStore {
             .into_iter()
             .filter(|column_family| deleted[*column_family as usize])
         {
-            self.record_deletion(column_family);
+            self.record_family_deletion(column_family);
         }
     }
 
-    pub(crate) fn record_deletion(&self, column_family: TableFamily) {
-        self.deletions().last[column_family as usize].store(self.sequence().0, Ordering::Relaxed);
+    pub(crate) fn record_family_deletion(&self, column_family: TableFamily) {
+        self.deletion_tracker().last[column_family as usize]
+            .store(self.last_commit_sequence().0, Ordering::Relaxed);
     }
 
-    fn try_lock_blob_cutoff(&self) -> Option<MutexGuard<'_, ()>> {
-        match self.rewrites().blob_cutoff.try_lock() {
+    fn try_lock_blob_gc_cutoff(&self) -> Option<MutexGuard<'_, ()>> {
+        match self.rewrite_tracker().blob_cutoff.try_lock() {
             Ok(guard) => Some(guard),
             Err(TryLockError::Poisoned(poisoned)) => Some(poisoned.into_inner()),
             Err(TryLockError::WouldBlock) => None,
@@ -147,7 +149,7 @@ impl RocksStore {
     fn compact_in_pieces(&self, column_family: TableFamily, blob_share: f64) -> Result<(), StoreError> {
         let tune = |piece_bytes: u64, blob_share| {
             if column_family == TableFamily::Events {
-                self.set_blob_cutoff(blob_share)?;
+                self.set_blob_gc_cutoff(blob_share)?;
             }
             let bytes = piece_bytes.to_string();
             self.db()
@@ -155,7 +157,7 @@ impl RocksStore {
                     family_handle(self.db(), column_family),
                     &[("max_compaction_bytes", bytes.as_str())],
                 )
-                .map_err(store_error("set RocksDB's maximum compaction size"))
+                .map_err(store_error_mapper("set RocksDB's maximum compaction size"))
         };
         tune(PIECE_BYTES, blob_share)?;
         self.compact(column_family, None, BottommostLevelCompaction::ForceOptimized)?;
@@ -165,13 +167,13 @@ impl RocksStore {
     /// Estimates how many bytes of table files a compaction writes before it frees any space. The estimate is normally
     /// the files' current size. If that exceeds `available_bytes`, the function measures the live rows instead, which
     /// gives a lower estimate when most rows have been deleted.
-    fn estimate_output_bytes(
+    fn estimate_compaction_output_bytes(
         &self,
         column_family: TableFamily,
         available_bytes: u64,
     ) -> Result<u64, StoreError> {
         // Add a megabyte for RocksDB's manifest and options files.
-        let at_most = MIB + self.table_bytes(column_family)?.min(PIECE_OUTPUT_BYTES);
+        let at_most = MIB + self.sst_file_bytes(column_family)?.min(PIECE_OUTPUT_BYTES);
         if at_most <= available_bytes {
             return Ok(at_most);
         }
@@ -194,8 +196,10 @@ impl RocksStore {
                 }) as u64;
             rows.next();
         }
-        rows.status()
-            .map_err(read_error(self.db().path(), "measure the size of the live rows"))?;
+        rows.status().map_err(read_error_mapper(
+            self.db().path(),
+            "measure the size of the live rows",
+        ))?;
         Ok(bytes)
     }
 
@@ -208,7 +212,7 @@ impl RocksStore {
                 family_handle(self.db(), TableFamily::Events),
                 properties::SSTABLES,
             )
-            .map_err(store_error("list the blob files"))?
+            .map_err(store_error_mapper("list the blob files"))?
             .unwrap_or_default();
         let lines = text.lines().filter(|line| line.starts_with("blob_file_number: "));
         let files = lines.filter_map(|line| {
@@ -266,7 +270,7 @@ fn files_worth_rewriting(files: &[BlobFile], table_bytes: u64, cost_max: u64) ->
 /// Returns how many of `files` one step can rewrite within `available_bytes`. A step with more than one file may use
 /// only half of that space, because it may rewrite more files than planned. RocksDB is told to rewrite a fraction of
 /// all files, not a fixed number, and the step itself adds files.
-fn count_fitting_files(files: &[BlobFile], available_bytes: u64) -> usize {
+fn count_files_fitting_free_space(files: &[BlobFile], available_bytes: u64) -> usize {
     let mut written = 0;
     let fits = |(index, file): &(usize, &BlobFile)| {
         written += file.live_bytes;

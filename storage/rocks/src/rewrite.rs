@@ -12,7 +12,7 @@ use pushrail_machine::store::{StoreError, Table};
 use rocksdb::{BottommostLevelCompaction, CompactOptions};
 
 use crate::blobs;
-use crate::error::store_error;
+use crate::error::store_error_mapper;
 use crate::layout::{BLOB_GC_AGE_CUTOFF, TableFamily, family_and_prefix};
 use crate::store::RocksStore;
 use crate::view::family_handle;
@@ -37,12 +37,12 @@ pub(crate) struct RewriteTracker {
 
 impl RocksStore {
     /// Returns the sequence number of the last commit.
-    pub fn sequence(&self) -> SequenceNumber {
+    pub fn last_commit_sequence(&self) -> SequenceNumber {
         SequenceNumber(self.view().sequence())
     }
 
     /// Whether a view from before `sequence` is still open.
-    pub fn has_view_before(&self, sequence: SequenceNumber) -> Result<bool, StoreError> {
+    pub fn has_open_view_before(&self, sequence: SequenceNumber) -> Result<bool, StoreError> {
         // The store itself holds a view of the latest commit, so RocksDB always has an oldest snapshot to report.
         Ok(self.int_property(None, c"rocksdb.oldest-snapshot-sequence")? < sequence.0)
     }
@@ -60,8 +60,8 @@ impl RocksStore {
     ///
     /// RocksDB deletes each replaced file after its last reader has finished. If a file remains, the caller repeats the
     /// rewrite.
-    pub fn rewrite(&self, tables: &[Table]) -> Result<Vec<PathBuf>, StoreError> {
-        let cutoff = &self.rewrites().blob_cutoff;
+    pub fn rewrite_table_files(&self, tables: &[Table]) -> Result<Vec<PathBuf>, StoreError> {
+        let cutoff = &self.rewrite_tracker().blob_cutoff;
         let _alone = has_blobs(tables).then(|| cutoff.lock().unwrap_or_else(PoisonError::into_inner));
         self.run_cancellable(|| self.replace_files(tables))
     }
@@ -69,8 +69,8 @@ impl RocksStore {
     /// Makes running and future rewrites fail immediately. Call it only at shutdown, because the store may be unable to
     /// flush afterwards.
     pub fn cancel_rewrites(&self) {
-        self.rewrites().cancelled.store(true, Ordering::SeqCst);
-        if self.rewrites().running.load(Ordering::SeqCst) > 0 {
+        self.rewrite_tracker().cancelled.store(true, Ordering::SeqCst);
+        if self.rewrite_tracker().running.load(Ordering::SeqCst) > 0 {
             self.db().cancel_all_background_work(false);
         }
     }
@@ -82,20 +82,20 @@ impl RocksStore {
     ) -> Result<T, StoreError> {
         // Order: increment `running` before reading `cancelled`. Otherwise a concurrent cancellation could see no
         // running rewrite, and this one would continue.
-        self.rewrites().running.fetch_add(1, Ordering::SeqCst);
+        self.rewrite_tracker().running.fetch_add(1, Ordering::SeqCst);
         let result = self.check_cancelled().and_then(|()| work());
-        self.rewrites().running.fetch_sub(1, Ordering::SeqCst);
+        self.rewrite_tracker().running.fetch_sub(1, Ordering::SeqCst);
         result
     }
 
     fn replace_files(&self, tables: &[Table]) -> Result<Vec<PathBuf>, StoreError> {
         self.flush_unless_cancelled()?;
-        let before = self.table_files()?;
+        let before = self.sst_files()?;
         let mut replaced = Vec::new();
         if has_blobs(tables) {
             // Order: turn off blob garbage collection until the old rows are dropped. Otherwise, the blobs of the old
             // rows could be copied into the new files.
-            self.set_blob_cutoff(0.0)?;
+            self.set_blob_gc_cutoff(0.0)?;
         }
         for table in tables {
             let (column_family, prefix) = family_and_prefix(*table);
@@ -105,15 +105,15 @@ impl RocksStore {
             // RocksDB selects blob files by age alone, so the only way to cover the affected files is to rewrite all of
             // them.
             replaced = blobs::list_blob_files(self.db().path());
-            self.set_blob_cutoff(1.0)?;
+            self.set_blob_gc_cutoff(1.0)?;
             self.compact(
                 TableFamily::Events,
                 None,
                 BottommostLevelCompaction::ForceOptimized,
             )?;
-            self.set_blob_cutoff(BLOB_GC_AGE_CUTOFF)?;
+            self.set_blob_gc_cutoff(BLOB_GC_AGE_CUTOFF)?;
         }
-        replaced.extend(before.difference(&self.table_files()?).cloned());
+        replaced.extend(before.difference(&self.sst_files()?).cloned());
         Ok(replaced)
     }
 
@@ -142,7 +142,7 @@ impl RocksStore {
     }
 
     fn check_cancelled(&self) -> Result<(), StoreError> {
-        if self.rewrites().cancelled.load(Ordering::SeqCst) {
+        if self.rewrite_tracker().cancelled.load(Ordering::SeqCst) {
             return Err(StoreError::Io {
                 operation: "rewrite the state's files".into(),
                 source: io::ErrorKind::Interrupted.into(),
@@ -151,19 +151,21 @@ impl RocksStore {
         Ok(())
     }
 
-    pub(crate) fn set_blob_cutoff(&self, cutoff: f64) -> Result<(), StoreError> {
+    pub(crate) fn set_blob_gc_cutoff(&self, cutoff: f64) -> Result<(), StoreError> {
         let cutoff = cutoff.to_string();
         let options = [("blob_garbage_collection_age_cutoff", cutoff.as_str())];
         self.db()
             .set_options_cf(family_handle(self.db(), TableFamily::Events), &options)
-            .map_err(store_error("configure the garbage collection of blob files"))
+            .map_err(store_error_mapper(
+                "configure the garbage collection of blob files",
+            ))
     }
 
-    fn table_files(&self) -> Result<BTreeSet<PathBuf>, StoreError> {
+    fn sst_files(&self) -> Result<BTreeSet<PathBuf>, StoreError> {
         let files = self
             .db()
             .live_files()
-            .map_err(store_error("list the state's files"))?;
+            .map_err(store_error_mapper("list the state's files"))?;
         let names = files.iter().map(|file| file.name.trim_start_matches('/'));
         Ok(names.map(|name| self.db().path().join(name)).collect())
     }

@@ -3,7 +3,7 @@
 
 use pushrail_machine::store::StoreError;
 
-use crate::error::read_error;
+use crate::error::read_error_mapper;
 use crate::layout::TableFamily;
 use crate::store::RocksStore;
 use crate::view::{family_handle, read_options};
@@ -52,7 +52,7 @@ impl RocksStore {
             bytes += (key.len() + value.len()) as u64;
             rows.next();
         }
-        rows.status().map_err(read_error(
+        rows.status().map_err(read_error_mapper(
             self.db().path(),
             format!("scan the state for corruption ({})", column_family.name()),
         ))?;

@@ -13,13 +13,13 @@ use rocksdb::{DB, FlushOptions, Options, WriteBatch, WriteOptions};
 
 use crate::cache::RowCache;
 use crate::checkpoint::Checkpoint;
-use crate::error::store_error;
+use crate::error::store_error_mapper;
 use crate::layout::{
     self, META, QUEUE_DYNAMIC, RocksOptions, SharedResources, TableFamily, family_and_prefix,
 };
 use crate::reclaim::DeletionTracker;
 use crate::rewrite::RewriteTracker;
-use crate::view::{StateView, family_handle, stored_key};
+use crate::view::{StateView, family_handle, prefixed_key};
 
 /// The metadata rows of one commit, such as the applied index and the membership. They are opaque to the store, and are
 /// written atomically with the changes.
@@ -92,16 +92,18 @@ impl RocksStore {
     ) -> Result<Self, StoreError> {
         let mut database = layout::database_options(options, &shared);
         change(&mut database);
-        let db = DB::open_cf_descriptors(&database, path, layout::family_descriptors(options, &shared))
-            .map_err(store_error(format!("open the state in {}", path.display())))?;
+        let db =
+            DB::open_cf_descriptors(&database, path, layout::family_descriptors(options, &shared)).map_err(
+                store_error_mapper(format!("open the state in {}", path.display())),
+            )?;
         db.set_options_cf(family_handle(&db, TableFamily::Queue), &QUEUE_DYNAMIC)
-            .map_err(store_error("set the options of the queue's column family"))?;
+            .map_err(store_error_mapper("set the options of the queue's column family"))?;
         let store = Self::from_db(db, shared);
         // Commits from before the store was opened may have deleted rows, so assume that every family has space to
         // reclaim.
         TableFamily::ALL
             .into_iter()
-            .for_each(|column_family| store.record_deletion(column_family));
+            .for_each(|column_family| store.record_family_deletion(column_family));
         Ok(store)
     }
 
@@ -114,7 +116,7 @@ impl RocksStore {
             layout::family_descriptors(options, &shared),
             false,
         )
-        .map_err(store_error(format!(
+        .map_err(store_error_mapper(format!(
             "open the state in {} for reading",
             path.display()
         )))?;
@@ -142,11 +144,11 @@ impl RocksStore {
         &self.db
     }
 
-    pub(crate) fn rewrites(&self) -> &RewriteTracker {
+    pub(crate) fn rewrite_tracker(&self) -> &RewriteTracker {
         &self.rewrites
     }
 
-    pub(crate) fn deletions(&self) -> &DeletionTracker {
+    pub(crate) fn deletion_tracker(&self) -> &DeletionTracker {
         &self.deletions
     }
 
@@ -172,13 +174,13 @@ impl RocksStore {
                     let (column_family, first) = family_and_prefix(*table);
                     batch.put_cf(
                         family_handle(&self.db, column_family),
-                        stored_key(first, key),
+                        prefixed_key(first, key),
                         value,
                     );
                 }
                 WriteOp::Delete { table, key } => {
                     let (column_family, first) = family_and_prefix(*table);
-                    batch.delete_cf(family_handle(&self.db, column_family), stored_key(first, key));
+                    batch.delete_cf(family_handle(&self.db, column_family), prefixed_key(first, key));
                 }
                 WriteOp::DeleteRange { table, start, end } => {
                     // RocksDB rejects a range that ends before it starts. Such a range is empty, so skip it.
@@ -186,8 +188,8 @@ impl RocksStore {
                         let (column_family, first) = family_and_prefix(*table);
                         batch.delete_range_cf(
                             family_handle(&self.db, column_family),
-                            stored_key(first, start),
-                            stored_key(first, end),
+                            prefixed_key(first, start),
+                            prefixed_key(first, end),
                         );
                     }
                 }
@@ -196,7 +198,7 @@ impl RocksStore {
         for (key, value) in meta {
             batch.put_cf(
                 family_handle(&self.db, TableFamily::Config),
-                stored_key(META, key),
+                prefixed_key(META, key),
                 value,
             );
         }
@@ -204,21 +206,21 @@ impl RocksStore {
         options.disable_wal(true);
         self.db
             .write_opt(batch, &options)
-            .map_err(store_error("commit changes to the state"))?;
+            .map_err(store_error_mapper("commit changes to the state"))?;
         // Order: update the cache before any view can include this commit. Otherwise such a view could read outdated
         // rows from the cache.
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
-        let number = cache.commit(&changes.0, meta);
+        let number = cache.apply_commit(&changes.0, meta);
         drop(cache);
         let view = StateView::new(&self.db, &self.cache, number);
         let _previous = std::mem::replace(&mut *self.lock_latest_view(), view);
-        self.record_deletions(&changes.0);
+        self.record_commit_deletions(&changes.0);
         Ok(())
     }
 
     /// Returns the latest committed value of a metadata row.
-    pub fn meta(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.view().meta(key)
+    pub fn read_metadata_row(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.view().read_metadata_row(key)
     }
 
     /// Returns a consistent view of everything committed so far.
@@ -239,7 +241,7 @@ impl RocksStore {
         options.set_wait(true);
         self.db
             .flush_cfs_opt(&families, &options)
-            .map_err(store_error("flush the state"))?;
+            .map_err(store_error_mapper("flush the state"))?;
         self.check_background_errors(self.int_property(None, names::BACKGROUND_ERRORS)?)
     }
 
@@ -255,7 +257,7 @@ impl RocksStore {
         // An empty write returns RocksDB's stored error, which distinguishes corrupt files from a failing disk.
         self.db
             .write_opt(WriteBatch::default(), &options)
-            .map_err(store_error(operation))?;
+            .map_err(store_error_mapper(operation))?;
         Err(StoreError::Io {
             operation: operation.into(),
             source: std::io::Error::other(format!("{background_errors} flushes or compactions have failed")),
@@ -268,7 +270,7 @@ impl RocksStore {
         let operation = || format!("create a checkpoint in {}", dir.display());
         rocksdb::checkpoint::Checkpoint::new(&self.db)
             .and_then(|maker| maker.create_checkpoint(dir))
-            .map_err(store_error(operation()))?;
+            .map_err(store_error_mapper(operation()))?;
         Ok(Checkpoint::new(dir))
     }
 
@@ -310,7 +312,7 @@ impl RocksStore {
             None => self.db.property_int_value(name),
         };
         Ok(found
-            .map_err(store_error("read a property of the state's database"))?
+            .map_err(store_error_mapper("read a property of the state's database"))?
             .unwrap_or(0))
     }
 }

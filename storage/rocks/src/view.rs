@@ -11,7 +11,7 @@ use rocksdb::{ColumnFamily, DB, ReadOptions};
 use self_cell::self_cell;
 
 use crate::cache::{self, RowCache, StoredKey};
-use crate::error::read_error;
+use crate::error::read_error_mapper;
 use crate::layout::{META, TableFamily, family_and_prefix};
 
 type Snapshot<'a> = rocksdb::Snapshot<'a>;
@@ -46,20 +46,20 @@ impl StateView {
         Self(Arc::new(CommitSnapshot {
             number,
             cache: Arc::clone(cache),
-            options: pinned_options(pinned.borrow_dependent()),
+            options: snapshot_read_options(pinned.borrow_dependent()),
             pinned,
         }))
     }
 
     /// Reads a metadata row from this view.
-    pub fn meta(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.get_cached(stored_key(META, key), |key| {
+    pub fn read_metadata_row(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.get_cached(prefixed_key(META, key), |key| {
             self.get_from_db(TableFamily::Config, key, || "read a metadata row".to_owned())
         })
     }
 
     /// Reads a row like [`StoreReader::get`], but passes the read to `run` if it may have to wait for the disk.
-    pub fn get_with(
+    pub fn get_with_blocking_runner(
         &self,
         table: Table,
         key: &[u8],
@@ -69,9 +69,9 @@ impl StateView {
         let describe = || format!("read a row of {table:?}");
         let read = |key: &[u8]| run(&|| self.get_from_db(column_family, key, describe));
         if cache::is_cached_table(table) {
-            self.get_cached(stored_key(first, key), read)
+            self.get_cached(prefixed_key(first, key), read)
         } else {
-            read(&stored_key(first, key))
+            read(&prefixed_key(first, key))
         }
     }
 
@@ -108,7 +108,7 @@ impl StateView {
         let db = self.0.pinned.borrow_owner();
         let found = db
             .get_pinned_cf_opt(family_handle(db, column_family), key, &self.0.options)
-            .map_err(|error| read_error(db.path(), describe())(error))?;
+            .map_err(|error| read_error_mapper(db.path(), describe())(error))?;
         Ok(found.map(|value| Bytes::copy_from_slice(&value)))
     }
 }
@@ -123,13 +123,13 @@ impl std::fmt::Debug for StateView {
 
 impl StoreReader for StateView {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.get_with(table, key, |read| read())
+        self.get_with_blocking_runner(table, key, |read| read())
     }
 
     fn scan(&self, table: Table, range: KeyRange, visitor: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         self.0
             .pinned
-            .with_dependent(|db, snapshot| scan(db, table, range, pinned_options(snapshot), visitor))
+            .with_dependent(|db, snapshot| scan(db, table, range, snapshot_read_options(snapshot), visitor))
     }
 
     fn scan_ranges(
@@ -138,13 +138,13 @@ impl StoreReader for StateView {
         ranges: &[KeyRange],
         visitor: &mut RowVisitor<'_>,
     ) -> Result<(), StoreError> {
-        self.0
-            .pinned
-            .with_dependent(|db, snapshot| scan_ranges(db, table, ranges, pinned_options(snapshot), visitor))
+        self.0.pinned.with_dependent(|db, snapshot| {
+            scan_ranges(db, table, ranges, snapshot_read_options(snapshot), visitor)
+        })
     }
 }
 
-fn pinned_options(snapshot: &Snapshot<'_>) -> ReadOptions {
+fn snapshot_read_options(snapshot: &Snapshot<'_>) -> ReadOptions {
     let mut options = read_options();
     options.set_snapshot(snapshot);
     options
@@ -163,7 +163,7 @@ pub(crate) fn family_handle(db: &DB, family: TableFamily) -> &ColumnFamily {
 }
 
 /// Returns `key` with its table's prefix, as it is stored in the column family.
-pub(crate) fn stored_key(first: u8, key: &[u8]) -> StoredKey {
+pub(crate) fn prefixed_key(first: u8, key: &[u8]) -> StoredKey {
     let mut stored = StoredKey::with_capacity(key.len() + 1);
     stored.push(first);
     stored.extend_from_slice(key);
@@ -171,12 +171,12 @@ pub(crate) fn stored_key(first: u8, key: &[u8]) -> StoredKey {
 }
 
 /// Returns a range's inclusive start and exclusive end, with the table's prefix.
-fn stored_bounds(first: u8, range: &KeyRange) -> (Vec<u8>, Vec<u8>) {
+fn prefixed_bounds(first: u8, range: &KeyRange) -> (Vec<u8>, Vec<u8>) {
     let end = match &range.end {
-        Some(end) => stored_key(first, end).to_vec(),
+        Some(end) => prefixed_key(first, end).to_vec(),
         None => vec![first + 1],
     };
-    (stored_key(first, &range.start).to_vec(), end)
+    (prefixed_key(first, &range.start).to_vec(), end)
 }
 
 fn scan(
@@ -187,7 +187,7 @@ fn scan(
     visitor: &mut RowVisitor<'_>,
 ) -> Result<(), StoreError> {
     let (column_family, first) = family_and_prefix(table);
-    let (start, end) = stored_bounds(first, &range);
+    let (start, end) = prefixed_bounds(first, &range);
     if start >= end {
         return Ok(());
     }
@@ -212,7 +212,7 @@ fn scan(
         }
     }
     rows.status()
-        .map_err(|error| read_error(db.path(), format!("scan {table:?}"))(error))
+        .map_err(|error| read_error_mapper(db.path(), format!("scan {table:?}"))(error))
 }
 
 /// Scans several sorted ranges with a single iterator, because creating an iterator costs more than reading a dozen
@@ -226,7 +226,7 @@ fn scan_ranges(
 ) -> Result<(), StoreError> {
     debug_assert!(ranges.iter().all(|range| range.direction == Direction::Ascending));
     let (column_family, first) = family_and_prefix(table);
-    let bounds = ranges.iter().map(|range| stored_bounds(first, range));
+    let bounds = ranges.iter().map(|range| prefixed_bounds(first, range));
     let bounds: Vec<_> = bounds.filter(|(start, end)| start < end).collect();
     debug_assert!(bounds.windows(2).all(|pair| pair[0].1 <= pair[1].0));
     let (Some((lowest, _)), Some((_, highest))) = (bounds.first(), bounds.last()) else {
@@ -248,5 +248,5 @@ fn scan_ranges(
         }
     }
     rows.status()
-        .map_err(|error| read_error(db.path(), format!("scan {table:?}"))(error))
+        .map_err(|error| read_error_mapper(db.path(), format!("scan {table:?}"))(error))
 }

@@ -301,9 +301,10 @@ impl QueryRunner<'_> {
     }
 
     fn explain(&self, view: &dyn StoreReader, number: u64) {
-        let explained = event::explain(view, self.tenant_key.1, self.pick_event(number), usize::MAX)
-            .unwrap()
-            .unwrap();
+        let explained =
+            event::load_with_delivery_history(view, self.tenant_key.1, self.pick_event(number), usize::MAX)
+                .unwrap()
+                .unwrap();
         assert_eq!(explained.deliveries[0].attempts.len(), 1);
         black_box(explained);
     }

@@ -70,7 +70,7 @@ impl QueryRunner<'_> {
         searches.push((
             "search for attempts: the last 5 minutes",
             Box::new(|view, _| {
-                let now = pushrail_machine::query::clock(view).unwrap();
+                let now = pushrail_machine::query::cluster_time(view).unwrap();
                 let since = now.minus(Span::from_secs(300));
                 let newest = attempts::AttemptFilter {
                     since,

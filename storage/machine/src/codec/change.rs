@@ -207,7 +207,7 @@ impl WireMessage for ChangeDetails {
         Ok(Self {
             // A change that concerns the whole cluster, such as a new member, is stored with an empty tenant id.
             tenant: if message.tenant.is_empty() {
-                TenantId::none()
+                TenantId::cluster_scope()
             } else {
                 WireField::from_field(message.tenant, "tenant id")?
             },

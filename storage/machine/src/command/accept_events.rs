@@ -67,7 +67,9 @@ fn accept_event(
                 hash: idempotency.key_hash,
             };
             let kept = tables::get(context.txn, &key)?;
-            let window = context.retention(partition, event.tenant)?.idempotency_keys();
+            let window = context
+                .tenant_retention(partition, event.tenant)?
+                .idempotency_keys();
             if let Some(kept) = &kept
                 && context.now.since(kept.accepted) < window
             {
@@ -92,7 +94,7 @@ fn accept_event(
 
     let id = EventId {
         partition,
-        seq: context.next_seq(),
+        seq: context.allocate_event_seq(),
     };
     let used = QuotaUseKey {
         partition,
@@ -102,7 +104,7 @@ fn accept_event(
     quota::record_usage(context, &used, &tenant_context.quota, bytes)?;
     let deliveries = u32::try_from(targets.len()).unwrap_or(u32::MAX);
     events::put(context.txn, id, event, context.now);
-    event_index::put(context, id, event);
+    event_index::index_event(context, id, event);
     let due = event
         .details
         .deliver_at
@@ -121,7 +123,7 @@ fn accept_event(
             seq: id.seq,
         };
         if let (0, Some(working_key)) = (index, &event.working_key) {
-            working_keys::insert(context, &key, working_key);
+            working_keys::insert_decryption_key(context, &key, working_key);
         }
         lifecycle::create_delivery(context, target, &key, index, due, group, content)?;
     }
@@ -191,5 +193,5 @@ fn store_idempotency_key(
         accepted: context.now,
     };
     tables::put(context.txn, key, &kept);
-    tables::put_marker(context.txn, &key.expiry_key(context.now));
+    tables::put_empty_row(context.txn, &key.expiry_key(context.now));
 }

@@ -102,7 +102,7 @@ pub(super) fn handle(
         return Ok(jobs::job_response(&job));
     };
 
-    let retention = context.retention(partition, tenant)?;
+    let retention = context.tenant_retention(partition, tenant)?;
     let rules = BackfillRules::read(context.txn, (partition, tenant), retention, context.now)?;
     let mut skipped = job.skipped.unwrap_or_default().merge(command.skipped);
     let mut newest = None;
@@ -119,12 +119,12 @@ pub(super) fn handle(
             skipped.increment(reason);
             continue;
         }
-        append_destination(context, target, &job, event, selected)?;
+        add_destination_and_schedule(context, target, &job, event, selected)?;
         job.taken += 1;
         newest = newest.max(Some(selected.seq));
     }
     if let Some(newest) = newest {
-        update_backfill_mark(context, &BackfillWatermarkKey { partition, tenant }, newest)?;
+        update_backfill_watermark(context, &BackfillWatermarkKey { partition, tenant }, newest)?;
     }
     (job.skipped, job.passed) = (Some(skipped), skipped.total());
     job.cursor.seq = command.to;
@@ -137,7 +137,7 @@ pub(super) fn handle(
 }
 
 /// Adds the job's destination and the routing decision to an event, and schedules the delivery.
-fn append_destination(
+fn add_destination_and_schedule(
     context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     job: &Job,
@@ -146,7 +146,7 @@ fn append_destination(
 ) -> Result<(), StoreError> {
     let new = &mut event.new;
     if new.destinations.is_empty() {
-        event_index::mark_routed(context, event.id, new.tenant);
+        event_index::remove_from_unrouted_index(context, event.id, new.tenant);
     }
     let index = u16::try_from(new.destinations.len()).unwrap_or(u16::MAX);
     new.destinations.push(job.destination);
@@ -183,7 +183,7 @@ fn append_destination(
 
 /// Records that a backfill may have added a destination to the events up to `newest`. A `DropEvents` command that is
 /// already in flight may not list that destination.
-fn update_backfill_mark(
+fn update_backfill_watermark(
     context: &mut ApplyContext<'_, '_>,
     key: &BackfillWatermarkKey,
     newest: EventSeq,

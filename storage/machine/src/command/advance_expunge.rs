@@ -43,16 +43,16 @@ pub(super) fn handle(
     };
 
     let rows = if progress.at_attempts {
-        erase_next_attempts(context, &key, &mut progress)?
+        erase_next_attempt_responses(context, &key, &mut progress)?
     } else {
-        next_events(context, &key, &mut progress)?
+        next_events_to_erase(context, &key, &mut progress)?
     };
     erasure::record_erasure(context, ErasureKind::Payloads);
     tables::put(context.txn, &key, &progress);
     if progress.ended.is_some() {
         let tenant = names::tenant_id(context.txn, key.partition, key.tenant)?;
         let details = ChangeDetails::new(&tenant, "", Action::ExpungeDone);
-        changes::record(context, Some(&progress.actor), &progress.request_id, details);
+        changes::record_change(context, Some(&progress.actor), &progress.request_id, details);
     }
     Ok(Response::Advanced {
         rows: u32::try_from(rows).unwrap_or(u32::MAX),
@@ -60,7 +60,7 @@ pub(super) fn handle(
     })
 }
 
-fn next_events(
+fn next_events_to_erase(
     context: &mut ApplyContext<'_, '_>,
     expunge_key: &ExpungeKey,
     progress: &mut ExpungeProgress,
@@ -96,7 +96,7 @@ fn next_events(
 /// Erases the receivers' responses from the next group of the tenant's attempt records, and returns the number of
 /// records read. One step covers at most one day, because records are sorted by day first, so a tenant's records are
 /// adjacent only within a day.
-fn erase_next_attempts(
+fn erase_next_attempt_responses(
     context: &mut ApplyContext<'_, '_>,
     expunge_key: &ExpungeKey,
     progress: &mut ExpungeProgress,

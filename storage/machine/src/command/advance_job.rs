@@ -18,7 +18,9 @@ use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::message;
 use crate::command::advance_job::step::{JobStep, StepLimits};
-use crate::command::start_replay::{clear_transform_result, replay_rejection, set_filtering};
+use crate::command::start_replay::{
+    clear_transform_result, replay_rejection_reason, set_refilter_for_next_run,
+};
 use crate::context::ApplyContext;
 use crate::job_outcome;
 use crate::jobs;
@@ -27,7 +29,7 @@ use crate::lifecycle;
 use crate::query::page::successor_key;
 use crate::reject;
 use crate::store::{Direction, KeyRange, StoreError, StoreReader};
-use crate::tables::{self, continue_if, damaged_error};
+use crate::tables::{self, continue_if, corrupt_row_error};
 
 /// Advances a job by one bounded step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,15 +122,15 @@ pub(super) fn handle(
         // A backfill's steps are run by `AdvanceBackfill`. This command only cancels a backfill whose destination has
         // been removed.
         (JobKind::Backfill, _) => return Ok(jobs::job_response(&job)),
-        (JobKind::Retry, _) => waiting::scan_waiting(context, &key, &job, bounds)?,
+        (JobKind::Retry, _) => waiting::scan_deliveries_awaiting_retry(context, &key, &job, bounds)?,
         (JobKind::Recover, _) if job.cursor.at_dead_letters => {
             scan_dead_letters(context.txn, &key, &job, bounds)?
         }
-        (JobKind::Recover, _) => {
-            recovery::continue_with_dead_letters(waiting::scan_waiting(context, &key, &job, bounds)?)
-        }
+        (JobKind::Recover, _) => recovery::continue_with_dead_letters(
+            waiting::scan_deliveries_awaiting_retry(context, &key, &job, bounds)?,
+        ),
         (JobKind::Replay | JobKind::Discard, Some(window)) => {
-            window::scan_window(context.txn, &key, &job, window, bounds)?
+            window::scan_replay_window(context.txn, &key, &job, window, bounds)?
         }
         (JobKind::Replay | JobKind::Discard, None) => scan_dead_letters(context.txn, &key, &job, bounds)?,
     };
@@ -144,7 +146,7 @@ pub(super) fn handle(
         step.last
     };
     if ends_waiting {
-        recovery::track_remaining(context, &key, &mut job)?;
+        recovery::track_remaining_deliveries(context, &key, &mut job)?;
     }
     job.cursor = step.cursor;
     if step.last {
@@ -211,7 +213,7 @@ fn scan_dead_letters(
     let mut step = JobStep::starting_at(job.cursor);
     tables::scan(read, range, |letter: DeadLetterKey, row| {
         if step.is_full(bounds) {
-            return Ok(step.stop());
+            return Ok(step.stop_with_rows_remaining());
         }
         step.cursor = JobCursor {
             died: letter.died,
@@ -234,18 +236,18 @@ fn apply_job_action(
     job: &Job,
     key: &DeliveryKey,
 ) -> Result<bool, StoreError> {
-    let damage = |detail| damaged_error(DeliveryKey::TABLE, &key.encode(), detail);
+    let damage = |detail| corrupt_row_error(DeliveryKey::TABLE, &key.encode(), detail);
     let delivery = tables::get(context.txn, key)?;
     let mut delivery = delivery.ok_or_else(|| damage("a job refers to it, but it is missing"))?;
-    let target = context.delivery_destination(key)?;
+    let target = context.require_destination_context(key)?;
     if job.retransform {
         clear_transform_result(&mut delivery);
     }
-    set_filtering(&mut delivery, job.refilter);
+    set_refilter_for_next_run(&mut delivery, job.refilter);
     let takes_waiting =
         job.kind == JobKind::Retry || (job.kind == JobKind::Recover && !job.cursor.at_dead_letters);
     if job.window.is_some() {
-        if replay_rejection(context, target, key, &delivery)?.is_some() {
+        if replay_rejection_reason(context, target, key, &delivery)?.is_some() {
             return Ok(false);
         }
     } else if !takes_waiting && !matches!(delivery.state, DeliveryState::Dead { .. }) {

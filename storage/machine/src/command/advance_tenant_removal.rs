@@ -61,7 +61,7 @@ pub(super) fn run_step(
     tenant: &mut Tenant,
     mut removal: TenantRemoval,
 ) -> Result<(), StoreError> {
-    revoke_keys(context, tenant, &mut removal)?;
+    revoke_api_keys(context, tenant, &mut removal)?;
     cancel_jobs(context, key, tenant, &removal)?;
     for route in config::routes(context.txn, tenant)? {
         remove_route::remove(context, tenant, &route, &removal.request_id, Some(&removal.actor));
@@ -70,7 +70,7 @@ pub(super) fn run_step(
     remove_destinations(context, key, tenant, &mut removal)?;
     context.put_tenant(key.partition, tenant);
 
-    if removal.has_objects_left(tenant) || removals::is_waiting(context.txn, key)? {
+    if removal.has_objects_left(tenant) || removals::is_tenant_removal_blocked(context.txn, key)? {
         tables::put(context.txn, key, &removal);
     } else if removal.erasure_due {
         let erasure = ExpungeTenant {
@@ -78,8 +78,8 @@ pub(super) fn run_step(
             request_id: removal.request_id.clone(),
             actor: removal.actor.clone(),
         };
-        let keys = expunges::erasure_keys(context.txn, &tenant.id)?;
-        expunge_tenant::start(context, &keys, &erasure);
+        let keys = expunges::erasure_row_keys(context.txn, &tenant.id)?;
+        expunge_tenant::start_erasures(context, &keys, &erasure);
         removal.erasure_due = false;
         tables::put(context.txn, key, &removal);
     } else {
@@ -89,7 +89,7 @@ pub(super) fn run_step(
     Ok(())
 }
 
-fn revoke_keys(
+fn revoke_api_keys(
     context: &mut ApplyContext<'_, '_>,
     tenant: &Tenant,
     removal: &mut TenantRemoval,
@@ -159,7 +159,7 @@ fn remove_destinations(
         };
         // Cancelling takes at least one command for each destination, so skip those that have nothing to cancel.
         if cancel_deliveries::has_open_deliveries(context, &key)? {
-            remove_destination::start_cancelling(context, tenant, &destination, request_id, actor);
+            remove_destination::start_cancelling_deliveries(context, tenant, &destination, request_id, actor);
         }
     }
     removal.next_destination = DestinationNo(end);

@@ -67,7 +67,7 @@ pub(super) fn handle(
             },
         )?;
         if let Some(next) = ownership_after_move(current, *shard_move) {
-            context.put_ownership(shard_move.shard, &next);
+            context.put_shard_ownership(shard_move.shard, &next);
             changed += 1;
         }
     }

@@ -17,7 +17,7 @@ use crate::lifecycle;
 use crate::query::due;
 use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::removed::RemovalCursor;
-use crate::tables::{self, damaged_error};
+use crate::tables::{self, corrupt_row_error};
 
 /// Cancels some of a removed destination's open deliveries.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,7 +82,7 @@ pub(super) fn handle(
                 Action::DeliveriesCancelled,
             )
         };
-        changes::record(context, removal.actor.as_ref(), &removal.request_id, details);
+        changes::record_change(context, removal.actor.as_ref(), &removal.request_id, details);
     } else {
         tables::put(context.txn, &key, &removal);
     }
@@ -144,7 +144,7 @@ fn cancel_delivery(
         seq,
     };
     let delivery = tables::get(context.txn, &key)?.ok_or_else(|| {
-        damaged_error(
+        corrupt_row_error(
             DeliveryKey::TABLE,
             &key.encode(),
             "the delivery of a due row or a dead letter is missing",
@@ -159,7 +159,7 @@ fn missing_destination_error(command: &CancelDeliveries) -> StoreError {
         tenant: command.tenant,
         destination: command.destination,
     };
-    damaged_error(
+    corrupt_row_error(
         DestinationKey::TABLE,
         &key.encode(),
         "the destination of a removal is missing",

@@ -128,7 +128,7 @@ pub(super) fn handle(
     command: &ChangeMembers,
 ) -> Result<Response, StoreError> {
     let current = members::desired_members(context.txn)?;
-    let desired_rows = desired_members(&command.change, &current);
+    let desired_rows = member_rows_for_change(&command.change, &current);
     let is_retired = |node: &NodeId| current.get(node).is_some_and(DesiredMember::is_retired);
     if let Some((node, _, _)) = desired_rows
         .iter()
@@ -164,7 +164,7 @@ pub(super) fn handle(
         let details = ChangeDetails {
             before: current.get(&node).map(|known| object(&known.addresses)),
             after: (!desired.is_retired()).then(|| object(&desired.addresses)),
-            ..ChangeDetails::new(&TenantId::none(), &node.to_string(), action)
+            ..ChangeDetails::new(&TenantId::cluster_scope(), &node.to_string(), action)
         };
         let changed = context.index;
         tables::put(
@@ -172,13 +172,13 @@ pub(super) fn handle(
             &MemberKey { node },
             &DesiredMember { changed, ..desired },
         );
-        changes::record(context, command.actor.as_ref(), "", details);
+        changes::record_change(context, command.actor.as_ref(), "", details);
     }
     Ok(Response::Done)
 }
 
 /// Returns the member rows that `change` would write, each with its action for the change log.
-fn desired_members(
+fn member_rows_for_change(
     change: &MemberChange,
     current: &BTreeMap<NodeId, DesiredMember>,
 ) -> Vec<(NodeId, DesiredMember, Action)> {

@@ -38,7 +38,7 @@ pub(super) fn handle(
         let limit = u64::try_from(limits::JOB_STEP_READ_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("dead letters in a step", limit));
     }
-    let counting = context.cause_counting()?;
+    let counting = context.cause_count_progress()?;
     if counting.done || counting.counted_to != command.from {
         return Ok(Response::Done);
     }
@@ -51,9 +51,9 @@ pub(super) fn handle(
     for (key, letter) in &letters {
         context
             .tally
-            .increment_cause(CauseCountKey::for_dead_letter(key, letter.cause));
+            .increment_cause_count(CauseCountKey::for_dead_letter(key, letter.cause));
     }
-    context.put_cause_counting(CauseCountProgress {
+    context.put_cause_count_progress(CauseCountProgress {
         counted_to: letters
             .last()
             .map_or_else(|| command.from.clone(), |(key, _)| key.encode().into()),

@@ -106,6 +106,6 @@ pub(super) fn disable(
         after: changes::destination_snapshot(&destination),
         ..ChangeDetails::new(&tenant, destination.id.as_str(), Action::DestinationDisabled)
     };
-    changes::record(context, actor, "", details);
+    changes::record_change(context, actor, "", details);
     Ok(())
 }

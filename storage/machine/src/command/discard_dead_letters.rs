@@ -65,7 +65,7 @@ pub(super) fn handle(
         }
     });
     let responses = responses.collect::<Result<_, _>>()?;
-    changes::record_by_destination(
+    changes::record_change_per_destination(
         context,
         command.actor.as_ref(),
         &command.request_id,
@@ -87,7 +87,7 @@ fn discard(
     };
     match delivery.state {
         DeliveryState::Dead { .. } => {
-            let target = context.delivery_destination(key)?;
+            let target = context.require_destination_context(key)?;
             discarded.push(SelectedDelivery::from_key(key, delivery.destination_index));
             let actor = changes::actor_name_or(command.actor.as_ref(), &command.legacy_actor);
             lifecycle::discard(context, target, key, delivery, actor)?;

@@ -77,7 +77,7 @@ pub(super) fn handle(
     }
     let mut expired_tenants = BTreeSet::new();
     for &tenant in &command.tenants {
-        let retention = context.retention(command.partition, tenant)?;
+        let retention = context.tenant_retention(command.partition, tenant)?;
         if retention::is_bucket_expired(command.rows, command.bucket, &retention, context.now) {
             expired_tenants.insert(tenant);
         }
@@ -85,7 +85,7 @@ pub(super) fn handle(
     match command.rows {
         BucketKind::Attempts => drop_attempts(context, command, &expired_tenants),
         BucketKind::IdempotencyKeys => drop_idempotency_keys(context, command, &expired_tenants),
-        BucketKind::Requests => drop_requests(context, command),
+        BucketKind::Requests => drop_request_results(context, command),
         BucketKind::Minutes => drop_minute_counters(context, command),
     }
 }
@@ -115,7 +115,10 @@ fn drop_minute_counters(
 
 /// Deletes one hour of stored request results for all tenants of the partition. The results are keyed by tenant id and
 /// not by tenant number, because a result can outlive its tenant.
-fn drop_requests(context: &mut ApplyContext<'_, '_>, command: &DropBuckets) -> Result<Response, StoreError> {
+fn drop_request_results(
+    context: &mut ApplyContext<'_, '_>,
+    command: &DropBuckets,
+) -> Result<Response, StoreError> {
     let mut expired = Vec::new();
     if retention::is_bucket_expired(command.rows, command.bucket, &Retention::default(), context.now) {
         let range = KeyRange::prefix(&prefix(&[&command.bucket, &command.partition]));

@@ -58,7 +58,7 @@ pub(super) fn handle(
     if let Some(rejected) = check_limits(command) {
         return Ok(rejected);
     }
-    if !is_applicable(context, command)? {
+    if !is_expired_prefix_at_cursor(context, command)? {
         return Ok(Response::Swept {
             dropped: 0,
             retained: 0,
@@ -66,7 +66,7 @@ pub(super) fn handle(
         });
     }
     let deliveries = read_deliveries(context, command)?;
-    let retention = context.retention(command.partition, command.tenant)?;
+    let retention = context.tenant_retention(command.partition, command.tenant)?;
     let needs = collect_retention_needs(&deliveries, |state| {
         RetentionNeed::for_state(state, &retention, context.now)
     });
@@ -89,16 +89,16 @@ pub(super) fn handle(
     }
     run.flush(context.txn, EventKey::TABLE);
     let tenant_key = (command.partition, command.tenant);
-    event_index::delete(context, tenant_key, &command.events, &command.index, |seq| {
+    event_index::delete_index_rows(context, tenant_key, &command.events, &command.index, |seq| {
         need_of(seq) == RetentionNeed::Nothing
     });
     if let (Some(&first), Some(&last)) = (command.events.first(), command.events.last()) {
-        transformed::delete(context.txn, tenant_key, first..=last, |seq| {
+        transformed::delete_transform_results(context.txn, tenant_key, first..=last, |seq| {
             need_of(seq) == RetentionNeed::Nothing
         })?;
     }
     delete_deliveries(context, &deliveries, |seq| need_of(seq) == RetentionNeed::Nothing)?;
-    advance_cursor(context, command);
+    advance_deletion_cursor(context, command);
     let retained = u64::try_from(
         needs
             .values()
@@ -140,7 +140,10 @@ fn check_limits(command: &DropEvents) -> Option<Response> {
 
 /// Whether the command starts at the tenant's deletion cursor, and its events are in order and have all expired. Events
 /// are sorted by acceptance time, so only the last event's expiry is checked.
-fn is_applicable(context: &mut ApplyContext<'_, '_>, command: &DropEvents) -> Result<bool, StoreError> {
+fn is_expired_prefix_at_cursor(
+    context: &mut ApplyContext<'_, '_>,
+    command: &DropEvents,
+) -> Result<bool, StoreError> {
     let EventCursor(cursor) = tables::get(context.txn, &cursor_key(command))?.unwrap_or_default();
     let in_order = command.events.is_sorted_by(|previous, next| previous < next);
     let (Some(first), Some(last)) = (command.events.first(), command.events.last()) else {
@@ -153,7 +156,7 @@ fn is_applicable(context: &mut ApplyContext<'_, '_>, command: &DropEvents) -> Re
         partition: command.partition,
         seq: *last,
     };
-    let retention = context.retention(command.partition, command.tenant)?;
+    let retention = context.tenant_retention(command.partition, command.tenant)?;
     let event = events::get(context.txn, command.tenant, id)?;
     Ok(event.is_some_and(|event| retention::is_event_expired(event.accepted, &retention, context.now)))
 }
@@ -280,7 +283,7 @@ fn cursor_key(command: &DropEvents) -> EventCursorKey {
     }
 }
 
-fn advance_cursor(context: &mut ApplyContext<'_, '_>, command: &DropEvents) {
+fn advance_deletion_cursor(context: &mut ApplyContext<'_, '_>, command: &DropEvents) {
     if let Some(last) = command.events.last() {
         let next = EventSeq {
             index: last.index,

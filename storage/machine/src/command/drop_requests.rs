@@ -75,7 +75,7 @@ pub(super) fn handle(
     }
     let mut dropped = 0;
     for row in &command.rows {
-        if drop_row(context, command, row)? {
+        if drop_request_row_if_expired(context, command, row)? {
             dropped += 1;
         }
     }
@@ -87,7 +87,7 @@ pub(super) fn handle(
 }
 
 /// Deletes the row if it has expired. Returns whether it was deleted.
-fn drop_row(
+fn drop_request_row_if_expired(
     context: &mut ApplyContext<'_, '_>,
     command: &DropRequests,
     row: &RequestRow,

@@ -55,13 +55,13 @@ pub(super) fn handle(
     let mut dropped = BTreeSet::new();
     for &seq in &command.events {
         if let Some(retained) = tables::get(context.txn, &retained_key(command, seq))?
-            && recheck_event(context, command, seq, retained)?
+            && drop_event_data_if_unneeded(context, command, seq, retained)?
         {
             dropped.insert(seq);
         }
     }
     let tenant_key = (command.partition, command.tenant);
-    event_index::delete(context, tenant_key, &command.events, &command.index, |seq| {
+    event_index::delete_index_rows(context, tenant_key, &command.events, &command.index, |seq| {
         dropped.contains(seq)
     });
     Ok(Response::Swept {
@@ -73,13 +73,13 @@ pub(super) fn handle(
 
 /// Checks one event that was kept past its retention, and deletes the event or its payload if no delivery needs it.
 /// Returns whether the whole event was deleted.
-fn recheck_event(
+fn drop_event_data_if_unneeded(
     context: &mut ApplyContext<'_, '_>,
     command: &DropRetained,
     seq: EventSeq,
     retained: RetainedEvent,
 ) -> Result<bool, StoreError> {
-    let retention = context.retention(command.partition, command.tenant)?;
+    let retention = context.tenant_retention(command.partition, command.tenant)?;
     let mut most = RetentionNeed::Nothing;
     let mut deliveries = Vec::with_capacity(retained.destinations.len());
     for &destination in &retained.destinations {
@@ -111,7 +111,7 @@ fn recheck_event(
                 seq,
             };
             tables::delete(context.txn, &event);
-            transformed::delete(
+            transformed::delete_transform_results(
                 context.txn,
                 (command.partition, command.tenant),
                 seq..=seq,

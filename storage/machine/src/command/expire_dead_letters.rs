@@ -68,7 +68,7 @@ pub(super) fn handle(
             *expired.entry((key.tenant, key.destination)).or_default() += 1;
         }
     }
-    record_changes(context, command, &expired)?;
+    record_expiries_in_change_log(context, command, &expired)?;
     Ok(Response::Swept {
         dropped,
         retained: 0,
@@ -78,7 +78,7 @@ pub(super) fn handle(
 
 /// Writes one change log entry per destination, with the number of dead letters that expired. The delivery rows also
 /// record the expiry, but retention deletes those rows later.
-fn record_changes(
+fn record_expiries_in_change_log(
     context: &mut ApplyContext<'_, '_>,
     command: &ExpireDeadLetters,
     expired: &BTreeMap<(TenantNo, DestinationNo), u64>,
@@ -93,7 +93,7 @@ fn record_changes(
             count,
             ..ChangeDetails::new(&tenant_id, object.as_str(), Action::DeadLettersExpired)
         };
-        changes::record(context, command.actor.as_ref(), "", details);
+        changes::record_change(context, command.actor.as_ref(), "", details);
     }
     Ok(())
 }
@@ -102,7 +102,7 @@ fn record_changes(
 /// letter has been replayed or discarded or the tenant's retention has been extended.
 fn expire(context: &mut ApplyContext<'_, '_>, letter: &DeadLetterRef) -> Result<bool, StoreError> {
     let key = &letter.delivery;
-    let retention = context.retention(key.partition, key.tenant)?;
+    let retention = context.tenant_retention(key.partition, key.tenant)?;
     if !retention::is_dead_letter_expired(letter.died, &retention, context.now) {
         return Ok(false);
     }

@@ -47,7 +47,7 @@ pub(super) fn handle(
         count: discarded,
         ..ChangeDetails::new(&tenant.id, &event.id.to_string(), Action::EventExpunged)
     };
-    changes::record(context, Some(&command.actor), "", details);
+    changes::record_change(context, Some(&command.actor), "", details);
     Ok(Response::Swept {
         dropped: discarded,
         retained: 0,

@@ -37,7 +37,7 @@ pub(super) fn handle(
     context: &mut ApplyContext<'_, '_>,
     command: &ExpungeTenant,
 ) -> Result<Response, StoreError> {
-    let keys = expunges::erasure_keys(context.txn, &command.tenant)?;
+    let keys = expunges::erasure_row_keys(context.txn, &command.tenant)?;
     let Some(first) = keys.first() else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
@@ -47,13 +47,17 @@ pub(super) fn handle(
         return Ok(begun);
     }
 
-    start(context, &keys, command);
+    start_erasures(context, &keys, command);
     Ok(begun)
 }
 
 /// Starts an erasure for each of `keys`. There is one key for each current or removed tenant with the command's tenant
 /// id.
-pub(super) fn start(context: &mut ApplyContext<'_, '_>, keys: &[ExpungeKey], command: &ExpungeTenant) {
+pub(super) fn start_erasures(
+    context: &mut ApplyContext<'_, '_>,
+    keys: &[ExpungeKey],
+    command: &ExpungeTenant,
+) {
     let expunge = ExpungeProgress {
         request_id: command.request_id.clone(),
         actor: command.actor.clone(),
@@ -67,6 +71,6 @@ pub(super) fn start(context: &mut ApplyContext<'_, '_>, keys: &[ExpungeKey], com
         tables::put(context.txn, key, &expunge);
     }
     let details = ChangeDetails::new(&command.tenant, "", Action::ExpungeStarted);
-    changes::record(context, Some(&command.actor), &command.request_id, details);
+    changes::record_change(context, Some(&command.actor), &command.request_id, details);
     context.advance_clock();
 }

@@ -51,7 +51,7 @@ pub(super) fn handle(
 
     let scan = scan_attempts(context, &command.from, read_max)?;
     for key in &scan.failed {
-        tables::put_marker(context.txn, key);
+        tables::put_empty_row(context.txn, key);
     }
     let coverage = IndexCoverage {
         attempts_from: scan.last.unwrap_or(coverage.attempts_from),

@@ -27,7 +27,7 @@ pub struct InitCluster {
 
 impl InitCluster {
     /// Encodes the command. For data format 1, it uses the message that nodes of the first release understand.
-    pub(super) fn to_kind(&self) -> Kind {
+    pub(super) fn to_proto_command(&self) -> Kind {
         let (cluster_high, cluster_low) = self.cluster.split();
         let cluster = proto::InitCluster {
             cluster_high,

@@ -40,7 +40,7 @@ pub(super) fn handle(
     if let Some(id) = &command.key.tenant {
         match names::find_tenant(context.txn, id)? {
             None => return Ok(reject::not_found("tenant", id)),
-            Some(tenant) if tenant.deleting => return Ok(reject::tenant_deleting(id)),
+            Some(tenant) if tenant.deleting => return Ok(reject::tenant_being_removed(id)),
             Some(_) => {}
         }
     }
@@ -56,8 +56,8 @@ pub(super) fn handle(
     tables::put(context.txn, &key, &created);
     let details = ChangeDetails {
         after: changes::api_key_snapshot(&created),
-        ..ChangeDetails::new(&TenantId::none(), key.id.as_str(), Action::ApiKeyCreated)
+        ..ChangeDetails::new(&TenantId::cluster_scope(), key.id.as_str(), Action::ApiKeyCreated)
     };
-    changes::record(context, command.actor.as_ref(), "", details);
+    changes::record_change(context, command.actor.as_ref(), "", details);
     Ok(Response::Done)
 }

@@ -14,7 +14,7 @@ use crate::codec::wire::message;
 use crate::command::put_route::{self, PutRoute};
 use crate::context::ApplyContext;
 use crate::keys::DestinationNameKey;
-use crate::query::requests::creation_hash;
+use crate::query::requests::create_destination_request_hash;
 use crate::reject;
 use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
@@ -80,15 +80,15 @@ pub(super) fn handle(
         operation: RequestOperation::Create,
         id: &command.request_id,
     };
-    let content_hash = creation_hash(command);
-    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+    let content_hash = create_destination_request_hash(command);
+    if let Some(response) = requests::response_if_repeated(context.txn, &request, content_hash)? {
         return Ok(response);
     }
     let Some(mut tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     if tenant.deleting {
-        return Ok(reject::tenant_deleting(&tenant.id));
+        return Ok(reject::tenant_being_removed(&tenant.id));
     }
     let partition = Partition::for_tenant(&tenant.id);
     let existing = names::find_destination(context.txn, partition, tenant.number, &command.id)?;
@@ -107,7 +107,7 @@ pub(super) fn handle(
     }
 
     let number = DestinationNo(tenant.next_destination);
-    let version = tenant.first_version();
+    let version = tenant.initial_object_version();
     let shard = ShardId::for_destination(partition, &command.id);
     let name = DestinationNameKey {
         partition,
@@ -133,7 +133,12 @@ pub(super) fn handle(
         previous: Vec::new(),
     };
     let expires = command.spec.certificate_expires;
-    certificate_warnings::set_expiry(context.txn, (partition, tenant.number), &mut destination, expires);
+    certificate_warnings::set_expiry_and_schedule_warning(
+        context.txn,
+        (partition, tenant.number),
+        &mut destination,
+        expires,
+    );
     context.put_destination(partition, tenant.number, &destination);
     tenant.destinations += 1;
     tenant.next_destination += 1;
@@ -144,7 +149,7 @@ pub(super) fn handle(
         after: changes::destination_snapshot(&destination),
         ..ChangeDetails::new(&tenant.id, destination.id.as_str(), Action::DestinationCreated)
     };
-    changes::record(context, command.actor.as_ref(), &command.request_id, details);
+    changes::record_change(context, command.actor.as_ref(), &command.request_id, details);
     if let Some(subscription) = &command.subscription {
         let route = PutRoute {
             tenant: command.tenant.clone(),

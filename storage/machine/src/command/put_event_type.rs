@@ -12,7 +12,7 @@ use crate::changes;
 use crate::codec::wire::message;
 use crate::context::ApplyContext;
 use crate::keys::{EventTypeKey, TypeCountsKey, TypeDocumentsKey};
-use crate::query::event_types::hash;
+use crate::query::event_types::document_hash;
 use crate::reject;
 use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
@@ -57,7 +57,7 @@ message!(
 impl PutEventType {
     /// Returns `current` with this command's changes applied. The version is not incremented.
     pub fn apply_to(&self, current: &RegisteredType) -> RegisteredType {
-        let hashed = |input: Option<&str>, kept: &str| input.map_or_else(|| kept.to_owned(), hash);
+        let hashed = |input: Option<&str>, kept: &str| input.map_or_else(|| kept.to_owned(), document_hash);
         RegisteredType {
             description: self.description.as_ref().unwrap_or(&current.description).clone(),
             deprecated: self.deprecated.unwrap_or(current.deprecated),
@@ -72,7 +72,7 @@ pub(super) fn handle(
     context: &mut ApplyContext<'_, '_>,
     command: &PutEventType,
 ) -> Result<Response, StoreError> {
-    let cluster = TenantId::none();
+    let cluster = TenantId::cluster_scope();
     let (operation, id) = match command.version {
         Some(0) => (RequestOperation::Create, command.request_id.as_str()),
         Some(_) => (RequestOperation::Update, command.request_id.as_str()),
@@ -91,7 +91,7 @@ pub(super) fn handle(
         actor: None,
         ..command.clone()
     });
-    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+    if let Some(response) = requests::response_if_repeated(context.txn, &request, content_hash)? {
         return Ok(response);
     }
     let key = EventTypeKey {
@@ -102,7 +102,7 @@ pub(super) fn handle(
         (Some(0), Some(_)) => return Ok(reject::already_exists("event type", &command.name)),
         (Some(1..), None) => return Ok(reject::not_found("event type", &command.name)),
         (Some(expected), Some(current)) if expected != current.version => {
-            return Ok(reject::version_moved(current.version));
+            return Ok(reject::version_conflict(current.version));
         }
         _ => {}
     }
@@ -122,7 +122,7 @@ pub(super) fn handle(
     if before.as_ref() != Some(&after) {
         after.version += 1;
         tables::put(context.txn, &key, &after);
-        put_documents(context, command)?;
+        put_schema_and_example(context, command)?;
         let mut action = Action::EventTypeUpdated;
         if before.is_none() {
             action = Action::EventTypeCreated;
@@ -135,7 +135,7 @@ pub(super) fn handle(
             after: Some(ObjectState::EventType(after.clone())),
             ..ChangeDetails::new(&cluster, command.name.as_str(), action)
         };
-        changes::record(context, command.actor.as_ref(), &command.request_id, details);
+        changes::record_change(context, command.actor.as_ref(), &command.request_id, details);
     }
     let result = RequestResult {
         tenant: TenantNo(0),
@@ -145,7 +145,10 @@ pub(super) fn handle(
     Ok(requests::store_result(context, &request, content_hash, result))
 }
 
-fn put_documents(context: &mut ApplyContext<'_, '_>, command: &PutEventType) -> Result<(), StoreError> {
+fn put_schema_and_example(
+    context: &mut ApplyContext<'_, '_>,
+    command: &PutEventType,
+) -> Result<(), StoreError> {
     let key = TypeDocumentsKey {
         name: command.name.clone(),
     };

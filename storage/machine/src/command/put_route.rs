@@ -65,7 +65,7 @@ pub(super) fn handle(context: &mut ApplyContext<'_, '_>, command: &PutRoute) -> 
         actor: None,
         ..command.clone()
     });
-    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+    if let Some(response) = requests::response_if_repeated(context.txn, &request, content_hash)? {
         return Ok(response);
     }
     let Some(mut tenant) = names::find_tenant(context.txn, &command.tenant)? else {
@@ -117,7 +117,7 @@ pub(super) fn create(
     command: &PutRoute,
 ) -> Route {
     let number = RouteNo(tenant.next_route);
-    let version = tenant.first_version();
+    let version = tenant.initial_object_version();
     let route = Route {
         id: command.id.clone(),
         number,
@@ -140,7 +140,7 @@ pub(super) fn create(
         after: changes::route_snapshot(&route),
         ..ChangeDetails::new(&tenant.id, route.id.as_str(), Action::RouteCreated)
     };
-    changes::record(context, command.actor.as_ref(), &command.request_id, details);
+    changes::record_change(context, command.actor.as_ref(), &command.request_id, details);
     route
 }
 

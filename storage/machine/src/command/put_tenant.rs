@@ -69,17 +69,17 @@ pub(super) fn handle(
         actor: None,
         ..command.clone()
     });
-    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+    if let Some(response) = requests::response_if_repeated(context.txn, &request, content_hash)? {
         return Ok(response);
     }
     match names::find_tenant(context.txn, &command.id)? {
-        Some(existing) if existing.deleting => return Ok(reject::tenant_deleting(&command.id)),
+        Some(existing) if existing.deleting => return Ok(reject::tenant_being_removed(&command.id)),
         Some(_) => return Ok(reject::already_exists("tenant", &command.id)),
         None => {}
     }
 
     let partition = Partition::for_tenant(&command.id);
-    let next = cluster::next_tenant(context.txn, partition)?;
+    let next = cluster::next_tenant_initial_values(context.txn, partition)?;
     let number = next.number;
     let version = next.spent_version + 1;
     tables::put(
@@ -120,7 +120,7 @@ pub(super) fn handle(
         after: changes::tenant_snapshot(&tenant),
         ..ChangeDetails::new(&tenant.id, "", Action::TenantCreated)
     };
-    changes::record(context, command.actor.as_ref(), &command.request_id, details);
+    changes::record_change(context, command.actor.as_ref(), &command.request_id, details);
     let result = RequestResult {
         tenant: number,
         object: 0,

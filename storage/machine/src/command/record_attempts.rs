@@ -23,8 +23,8 @@ use crate::keys::{DestinationKey, TableKey};
 use crate::lifecycle;
 use crate::reject;
 use crate::store::StoreError;
-use crate::tables::{self, damaged_error};
-use crate::tally::FinalState;
+use crate::tables::{self, corrupt_row_error};
+use crate::tally::FinalDeliveryState;
 
 /// Records attempts of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,11 +72,11 @@ fn record_attempt(
     if attempts::is_recorded(context.txn, &delivery, attempt)? {
         return Ok(RecordResult::Repeated);
     }
-    if !is_plausible_attempt(attempt, &delivery) {
+    if !attempt_fits_delivery_history(attempt, &delivery) {
         return Ok(RecordResult::Unknown);
     }
     let target = destination_context(context, attempt)?;
-    let epoch = context.epoch(target.queue.shard)?;
+    let epoch = context.shard_epoch(target.queue.shard)?;
 
     let step = next_transition(attempt, &delivery, epoch, target, context.now);
     if attempt.verdict.is_cancellation() && step == DeliveryTransition::Nothing {
@@ -96,7 +96,7 @@ fn record_attempt(
         delivery.filtering = FilteringState::AsPublished;
     }
     let erased = (delivery.content == PayloadState::Expunged)
-        .then(|| expunge::erase_late_attempt(context, attempt))
+        .then(|| expunge::redact_in_flight_attempt(context, attempt))
         .transpose()?;
     let attempt = erased.as_ref().unwrap_or(attempt);
     let next_due = match step {
@@ -117,8 +117,8 @@ fn record_attempt(
     // which has no such counters, and all nodes must reach the same state.
     if context.format >= format::FORMAT_V2 {
         let ended = match step {
-            DeliveryTransition::Settle => Some(FinalState::Delivered),
-            DeliveryTransition::DeadLetter(_) => Some(FinalState::Dead),
+            DeliveryTransition::Settle => Some(FinalDeliveryState::Delivered),
+            DeliveryTransition::DeadLetter(_) => Some(FinalDeliveryState::Dead),
             DeliveryTransition::Retry { .. } | DeliveryTransition::Nothing | DeliveryTransition::Cancel => {
                 None
             }
@@ -133,13 +133,13 @@ fn record_attempt(
         DeliveryTransition::Retry { due, retries_max } => {
             delivery.attempts_made = attempt.number.0;
             delivery.retries_max = retries_max;
-            lifecycle::schedule(context, target, key, delivery, due)?;
-            disable_if_required(context, attempt)?;
+            lifecycle::schedule_next_attempt(context, target, key, delivery, due)?;
+            disable_destination_if_required(context, attempt)?;
         }
         DeliveryTransition::DeadLetter(reason) => {
             delivery.attempts_made = attempt.number.0;
             lifecycle::move_to_dead_letters(context, target, key, delivery, reason, attempt)?;
-            disable_if_required(context, attempt)?;
+            disable_destination_if_required(context, attempt)?;
         }
         DeliveryTransition::Nothing | DeliveryTransition::Cancel => {
             lifecycle::put_delivery(context, key, &delivery);
@@ -181,7 +181,7 @@ fn next_transition(
         && attempt.number.0 == delivery.attempts_made + 1
         && matches!(delivery.state, DeliveryState::Scheduled { .. });
     match attempt.verdict {
-        Verdict::Settle if this_run && may_settle(delivery.state) => DeliveryTransition::Settle,
+        Verdict::Settle if this_run && can_mark_delivered(delivery.state) => DeliveryTransition::Settle,
         Verdict::Retry {
             after,
             window,
@@ -205,7 +205,7 @@ fn next_transition(
 }
 
 /// Whether a success can settle a delivery in this state. Discarded and cancelled deliveries stay as they are.
-fn may_settle(state: DeliveryState) -> bool {
+fn can_mark_delivered(state: DeliveryState) -> bool {
     match state {
         DeliveryState::Scheduled { .. } | DeliveryState::Dead { .. } | DeliveryState::Expired { .. } => true,
         DeliveryState::Delivered { .. }
@@ -216,7 +216,7 @@ fn may_settle(state: DeliveryState) -> bool {
 
 /// Whether the attempt's run and number are consistent with the delivery's history, so that a shard's owner could
 /// really have made the attempt. Within a run, attempts are numbered without gaps.
-fn is_plausible_attempt(attempt: &Attempt, delivery: &Delivery) -> bool {
+fn attempt_fits_delivery_history(attempt: &Attempt, delivery: &Delivery) -> bool {
     let number = attempt.number.0;
     if attempt.run == delivery.run && delivery.state == (DeliveryState::Scheduled { due: NEVER }) {
         // The delivery is waiting for an earlier delivery with the same ordering key. It has never been due, so it
@@ -251,7 +251,10 @@ fn destination_context(
 }
 
 /// Disables the destination if the attempt's failure requires it, as HTTP 410 does.
-fn disable_if_required(context: &mut ApplyContext<'_, '_>, attempt: &Attempt) -> Result<(), StoreError> {
+fn disable_destination_if_required(
+    context: &mut ApplyContext<'_, '_>,
+    attempt: &Attempt,
+) -> Result<(), StoreError> {
     let reason = match &attempt.outcome {
         Outcome::Failed(failure) if failure.disables => failure.why.clone(),
         Outcome::Failed(_) | Outcome::Delivered => return Ok(()),
@@ -281,7 +284,7 @@ fn destination_key(attempt: &Attempt) -> DestinationKey {
 }
 
 fn missing_destination_error(key: &DestinationKey) -> StoreError {
-    damaged_error(
+    corrupt_row_error(
         DestinationKey::TABLE,
         &key.encode(),
         "the destination of a delivery is missing",

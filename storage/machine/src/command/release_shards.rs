@@ -54,7 +54,7 @@ pub(super) fn handle(
                 epoch: Epoch(epoch.0 + 1),
                 moving_to: None,
             };
-            context.put_ownership(shard, &next);
+            context.put_shard_ownership(shard, &next);
             changed += 1;
         }
     }

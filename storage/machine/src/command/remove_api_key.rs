@@ -36,8 +36,8 @@ pub(super) fn handle(
     tables::delete(context.txn, &key);
     let details = ChangeDetails {
         before: changes::api_key_snapshot(&before),
-        ..ChangeDetails::new(&TenantId::none(), key.id.as_str(), Action::ApiKeyRevoked)
+        ..ChangeDetails::new(&TenantId::cluster_scope(), key.id.as_str(), Action::ApiKeyRevoked)
     };
-    changes::record(context, command.actor.as_ref(), "", details);
+    changes::record_change(context, command.actor.as_ref(), "", details);
     Ok(Response::Done)
 }

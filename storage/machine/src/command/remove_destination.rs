@@ -61,7 +61,9 @@ pub(super) fn handle(
         operation: RequestOperation::Remove,
         id: &command.request_id,
     };
-    if let Some(response) = requests::stored_response(context.txn, &request, requests::EMPTY_CONTENT_HASH)? {
+    if let Some(response) =
+        requests::response_if_repeated(context.txn, &request, requests::EMPTY_CONTENT_HASH)?
+    {
         return Ok(response);
     }
     let Some(mut tenant) = names::find_tenant(context.txn, &command.tenant)? else {
@@ -73,7 +75,7 @@ pub(super) fn handle(
         return Ok(reject::not_found("destination", &command.id));
     };
     if command.version != 0 && command.version != destination.version {
-        return Ok(reject::version_moved(destination.version));
+        return Ok(reject::version_conflict(destination.version));
     }
 
     let routes = config::routes(context.txn, &tenant)?;
@@ -92,7 +94,7 @@ pub(super) fn handle(
     let request_id = command.request_id.as_str();
     let actor = command.actor.as_ref();
     remove(context, &mut tenant, &mut destination, request_id, actor);
-    start_cancelling(context, &tenant, &destination, request_id, actor);
+    start_cancelling_deliveries(context, &tenant, &destination, request_id, actor);
     context.put_tenant(partition, &tenant);
     let result = RequestResult {
         tenant: tenant.number,
@@ -118,22 +120,27 @@ pub(super) fn remove(
     let partition = Partition::for_tenant(&tenant.id);
     let before = changes::destination_snapshot(destination);
     mark_removed(context, destination, actor);
-    certificate_warnings::set_expiry(context.txn, (partition, tenant.number), destination, None);
+    certificate_warnings::set_expiry_and_schedule_warning(
+        context.txn,
+        (partition, tenant.number),
+        destination,
+        None,
+    );
     context.put_destination(partition, tenant.number, destination);
     release_id(context, partition, tenant.number, destination);
     tenant.destinations -= 1;
-    tenant.retire_version(destination.version);
+    tenant.record_removed_object_version(destination.version);
     tenant.routing_revision = context.index;
     let details = ChangeDetails {
         version: destination.version,
         before,
         ..ChangeDetails::new(&tenant.id, destination.id.as_str(), Action::DestinationRemoved)
     };
-    changes::record(context, actor, request_id, details);
+    changes::record_change(context, actor, request_id, details);
 }
 
 /// Writes the row that makes the leader cancel a removed destination's open deliveries.
-pub(super) fn start_cancelling(
+pub(super) fn start_cancelling_deliveries(
     context: &mut ApplyContext<'_, '_>,
     tenant: &Tenant,
     destination: &Destination,

@@ -41,14 +41,14 @@ pub(super) fn handle(
     context: &mut ApplyContext<'_, '_>,
     command: &RemoveEventType,
 ) -> Result<Response, StoreError> {
-    let cluster = TenantId::none();
+    let cluster = TenantId::cluster_scope();
     let request = RequestIdentity {
         tenant: &cluster,
         object: RequestTarget::EventType(&command.name),
         operation: RequestOperation::Remove,
         id: &command.request_id,
     };
-    if let Some(response) = requests::stored_response(context.txn, &request, EMPTY_CONTENT_HASH)? {
+    if let Some(response) = requests::response_if_repeated(context.txn, &request, EMPTY_CONTENT_HASH)? {
         return Ok(response);
     }
     let key = EventTypeKey {
@@ -59,7 +59,7 @@ pub(super) fn handle(
     };
     let version = before.version;
     if command.version != 0 && command.version != version {
-        return Ok(reject::version_moved(version));
+        return Ok(reject::version_conflict(version));
     }
 
     tables::delete(context.txn, &key);
@@ -73,7 +73,7 @@ pub(super) fn handle(
         before: Some(ObjectState::EventType(before)),
         ..ChangeDetails::new(&cluster, command.name.as_str(), Action::EventTypeRemoved)
     };
-    changes::record(context, command.actor.as_ref(), &command.request_id, details);
+    changes::record_change(context, command.actor.as_ref(), &command.request_id, details);
     let result = RequestResult {
         tenant: TenantNo(0),
         object: 0,

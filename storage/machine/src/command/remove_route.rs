@@ -53,7 +53,9 @@ pub(super) fn handle(
         operation: RequestOperation::Remove,
         id: &command.request_id,
     };
-    if let Some(response) = requests::stored_response(context.txn, &request, requests::EMPTY_CONTENT_HASH)? {
+    if let Some(response) =
+        requests::response_if_repeated(context.txn, &request, requests::EMPTY_CONTENT_HASH)?
+    {
         return Ok(response);
     }
     let Some(mut tenant) = names::find_tenant(context.txn, &command.tenant)? else {
@@ -69,7 +71,7 @@ pub(super) fn handle(
         return Ok(reject::not_found("route", &command.id));
     };
     if command.version != 0 && command.version != route.version {
-        return Ok(reject::version_moved(route.version));
+        return Ok(reject::version_conflict(route.version));
     }
 
     remove(
@@ -116,11 +118,11 @@ pub(super) fn remove(
     };
     tables::put(context.txn, &previous, route);
     tenant.routes -= 1;
-    tenant.retire_version(route.version + 1);
+    tenant.record_removed_object_version(route.version + 1);
     let details = ChangeDetails {
         version: route.version + 1,
         before: changes::route_snapshot(route),
         ..ChangeDetails::new(&tenant.id, route.id.as_str(), Action::RouteRemoved)
     };
-    changes::record(context, actor, request_id, details);
+    changes::record_change(context, actor, request_id, details);
 }

@@ -52,17 +52,19 @@ pub(super) fn handle(
         operation: RequestOperation::Remove,
         id: &command.request_id,
     };
-    if let Some(response) = requests::stored_response(context.txn, &request, requests::EMPTY_CONTENT_HASH)? {
+    if let Some(response) =
+        requests::response_if_repeated(context.txn, &request, requests::EMPTY_CONTENT_HASH)?
+    {
         return Ok(response);
     }
     let Some(mut tenant) = names::find_tenant(context.txn, &command.id)? else {
         return Ok(reject::not_found("tenant", &command.id));
     };
     if tenant.deleting {
-        return Ok(reject::tenant_deleting(&tenant.id));
+        return Ok(reject::tenant_being_removed(&tenant.id));
     }
     if command.version != 0 && command.version != tenant.version {
-        return Ok(reject::version_moved(tenant.version));
+        return Ok(reject::version_conflict(tenant.version));
     }
     if (tenant.destinations, tenant.routes) != (0, 0) {
         let contents = format!(
@@ -129,10 +131,10 @@ pub(super) fn remove(
                 .delete_range(table, tenant_prefix.clone(), end.clone());
         }
     }
-    tables::previous_settings::delete(context.txn, partition, tenant.number)?;
+    tables::previous_settings::delete_all_for_tenant(context.txn, partition, tenant.number)?;
     // Record the highest version that this tenant or its objects have used. A later tenant with the same id starts
     // counting its versions above that one, so that an id never has the same version twice.
-    let next = cluster::next_tenant(context.txn, partition)?;
+    let next = cluster::next_tenant_initial_values(context.txn, partition)?;
     tables::put(
         context.txn,
         &NextTenantKey { partition },
@@ -146,6 +148,6 @@ pub(super) fn remove(
         before,
         ..ChangeDetails::new(&tenant.id, "", Action::TenantRemoved)
     };
-    changes::record(context, actor, request_id, details);
+    changes::record_change(context, actor, request_id, details);
     Ok(())
 }

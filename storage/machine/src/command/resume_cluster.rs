@@ -32,7 +32,7 @@ pub(super) fn handle(
     tables::delete(context.txn, &RestoreOriginKey {});
     // The original cluster may have kept running after the backup and issued more event ids. Raise the id offset, so
     // that this cluster's new ids are higher than any id that the original can have issued until now.
-    context.id_offset = id_offset::raise_to_clock(context.id_offset, context.index, context.now);
+    context.id_offset = id_offset::offset_matching_clock(context.id_offset, context.index, context.now);
     let format = FormatRow {
         format: context.format,
         term: context.term,
@@ -45,11 +45,12 @@ pub(super) fn handle(
         tables::read_rows::<DestinationKey>(context.txn, KeyRange::prefix(&[]), usize::MAX)?
     {
         if !destination.state.is_on_hold() {
-            (destination.held, destination.held_since) = (destination.total_held_time(context.now), None);
+            (destination.held, destination.held_since) =
+                (destination.total_paused_or_disabled_time(context.now), None);
             context.put_destination(key.partition, key.tenant, &destination);
         }
     }
-    let details = ChangeDetails::new(&TenantId::none(), "", Action::ClusterResumed);
-    changes::record(context, command.actor.as_ref(), "", details);
+    let details = ChangeDetails::new(&TenantId::cluster_scope(), "", Action::ClusterResumed);
+    changes::record_change(context, command.actor.as_ref(), "", details);
     Ok(Response::Done)
 }

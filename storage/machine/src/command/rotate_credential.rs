@@ -14,7 +14,7 @@ use pushrail_model::time::{Span, Timestamp};
 use crate::changes;
 use crate::codec::wire::message;
 use crate::context::ApplyContext;
-use crate::query::requests::rotation_hash;
+use crate::query::requests::rotate_credential_request_hash;
 use crate::reject;
 use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
@@ -68,8 +68,8 @@ pub(super) fn handle(
     // The hash that identifies a repeated request does not cover the credential. A repeated request therefore gets the
     // stored response, and its credential is ignored. This keeps the repeat from restoring a secret that has since been
     // replaced.
-    let content_hash = rotation_hash(command.overlap);
-    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+    let content_hash = rotate_credential_request_hash(command.overlap);
+    if let Some(response) = requests::response_if_repeated(context.txn, &request, content_hash)? {
         return Ok(response);
     }
     let Some(tenant) = names::find_tenant(context.txn, &command.tenant)? else {
@@ -81,7 +81,7 @@ pub(super) fn handle(
         return Ok(reject::not_found("destination", &command.id));
     };
     if command.version != 0 && command.version != destination.version {
-        return Ok(reject::version_moved(destination.version));
+        return Ok(reject::version_conflict(destination.version));
     }
     let newest = destination.previous.first().map(|previous| previous.until);
     let overlap_before = newest.filter(|until| *until > context.now);
@@ -113,7 +113,12 @@ pub(super) fn handle(
     destination.credential_version = destination.version;
     destination.credential_revision += 1;
     let expires = command.certificate_expires;
-    certificate_warnings::set_expiry(context.txn, (partition, tenant.number), &mut destination, expires);
+    certificate_warnings::set_expiry_and_schedule_warning(
+        context.txn,
+        (partition, tenant.number),
+        &mut destination,
+        expires,
+    );
     context.put_destination(partition, tenant.number, &destination);
     let details = ChangeDetails {
         version: destination.version,
@@ -121,7 +126,7 @@ pub(super) fn handle(
         overlap_before,
         ..ChangeDetails::new(&tenant.id, destination.id.as_str(), Action::CredentialRotated)
     };
-    changes::record(context, command.actor.as_ref(), &command.request_id, details);
+    changes::record_change(context, command.actor.as_ref(), &command.request_id, details);
     let result = RequestResult {
         tenant: tenant.number,
         object: destination.number.0,

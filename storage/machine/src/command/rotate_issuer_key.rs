@@ -42,7 +42,7 @@ pub(super) fn handle(
     context: &mut ApplyContext<'_, '_>,
     command: &RotateIssuerKey,
 ) -> Result<Response, StoreError> {
-    let cluster = TenantId::none();
+    let cluster = TenantId::cluster_scope();
     let request = RequestIdentity {
         tenant: &cluster,
         object: RequestTarget::Issuer,
@@ -55,13 +55,13 @@ pub(super) fn handle(
         revoke: command.revoke,
         ..RotateIssuerKey::default()
     });
-    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+    if let Some(response) = requests::response_if_repeated(context.txn, &request, content_hash)? {
         return Ok(response);
     }
     let before = query::issuer(context.txn)?;
     // The issuer was turned off after the node had read it.
     if !before.is_enabled() {
-        return Ok(reject::version_moved(before.version));
+        return Ok(reject::version_conflict(before.version));
     }
     let now = context.now;
     let mut after = before.clone();
@@ -80,6 +80,7 @@ pub(super) fn handle(
     });
 
     let by = (command.actor.as_ref(), command.request_id.as_str());
-    let result = tables::issuer::store_and_record(context, Action::IssuerKeyRotated, by, &before, after);
+    let result =
+        tables::issuer::store_and_record_change(context, Action::IssuerKeyRotated, by, &before, after);
     Ok(requests::store_result(context, &request, content_hash, result))
 }

@@ -66,7 +66,9 @@ pub(super) fn handle(
         },
         id: &command.request_id,
     };
-    if let Some(response) = requests::stored_response(context.txn, &request, requests::EMPTY_CONTENT_HASH)? {
+    if let Some(response) =
+        requests::response_if_repeated(context.txn, &request, requests::EMPTY_CONTENT_HASH)?
+    {
         return Ok(response);
     }
     let Some(tenant) = names::find_tenant(context.txn, &command.tenant)? else {
@@ -103,7 +105,7 @@ pub(super) fn handle(
         DesiredState::Active if tables::exists(context.txn, &RestoreOriginKey {})? => {
             (destination.held, destination.held_since)
         }
-        DesiredState::Active => (destination.total_held_time(context.now), None),
+        DesiredState::Active => (destination.total_paused_or_disabled_time(context.now), None),
         DesiredState::Paused => (destination.held, destination.held_since.or(Some(context.now))),
     };
     if matches!(destination.state, DestinationState::Disabled { .. }) && desired == DestinationState::Active {
@@ -122,7 +124,7 @@ pub(super) fn handle(
         after: changes::destination_snapshot(&destination),
         ..ChangeDetails::new(&tenant.id, destination.id.as_str(), action)
     };
-    changes::record(context, command.actor.as_ref(), &command.request_id, details);
+    changes::record_change(context, command.actor.as_ref(), &command.request_id, details);
     let result = RequestResult {
         tenant: tenant.number,
         object: destination.number.0,

@@ -37,7 +37,7 @@ pub(super) fn handle(
     context: &mut ApplyContext<'_, '_>,
     command: &SetIssuer,
 ) -> Result<Response, StoreError> {
-    let cluster = TenantId::none();
+    let cluster = TenantId::cluster_scope();
     let request = RequestIdentity {
         tenant: &cluster,
         object: RequestTarget::Issuer,
@@ -49,7 +49,7 @@ pub(super) fn handle(
         url: command.url.clone(),
         ..SetIssuer::default()
     });
-    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+    if let Some(response) = requests::response_if_repeated(context.txn, &request, content_hash)? {
         return Ok(response);
     }
     let before = query::issuer(context.txn)?;
@@ -60,7 +60,7 @@ pub(super) fn handle(
     } else if !before.is_enabled() {
         // The command lacks a key if the issuer was turned off after the node had read it.
         let Some(key) = &command.key else {
-            return Ok(reject::version_moved(before.version));
+            return Ok(reject::version_conflict(before.version));
         };
         after.keys = vec![SigningKey {
             signs_from: context.now,
@@ -69,6 +69,6 @@ pub(super) fn handle(
     }
 
     let by = (command.actor.as_ref(), command.request_id.as_str());
-    let result = tables::issuer::store_and_record(context, Action::IssuerUpdated, by, &before, after);
+    let result = tables::issuer::store_and_record_change(context, Action::IssuerUpdated, by, &before, after);
     Ok(requests::store_result(context, &request, content_hash, result))
 }

@@ -169,9 +169,9 @@ pub(super) fn handle(context: &mut ApplyContext<'_, '_>, command: &StartJob) -> 
         skipped: (command.kind == JobKind::Backfill).then(SkipCounts::default),
     };
     if job.kind == JobKind::Recover {
-        recovery::initialize(context, &key, &mut job)?;
+        recovery::initialize_recovery_job(context, &key, &mut job)?;
     } else if job.kind == JobKind::Retry && command.follow {
-        recovery::track_queued(context, &key, &mut job)?;
+        recovery::track_initial_due_deliveries(context, &key, &mut job)?;
     }
     let actor = command.actor.as_ref();
     let request_id = command.request_id.as_str();
@@ -208,7 +208,7 @@ fn count_covered_deliveries(
         tenant: key.tenant,
         destination,
     };
-    let countable = command.cause.is_none() || context.cause_counting()?.done;
+    let countable = command.cause.is_none() || context.cause_count_progress()?.done;
     Ok(if countable {
         Some(
             context

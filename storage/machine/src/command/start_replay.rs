@@ -125,7 +125,7 @@ pub(super) fn handle(
             }
         })
         .collect::<Result<Vec<_>, _>>()?;
-    record_changes(context, command, &responses)?;
+    record_replay_in_change_log(context, command, &responses)?;
     if named {
         let replay = ReplayRecord {
             request_id: command.request_id.clone(),
@@ -138,7 +138,7 @@ pub(super) fn handle(
     Ok(Response::Replay(responses))
 }
 
-fn record_changes(
+fn record_replay_in_change_log(
     context: &mut ApplyContext<'_, '_>,
     command: &StartReplay,
     responses: &[ReplayOutcome],
@@ -156,7 +156,7 @@ fn record_changes(
         ReplayScope::Waiting => Action::DeliveriesRetried,
     };
     if command.by_destination {
-        return changes::record_by_destination(
+        return changes::record_change_per_destination(
             context,
             command.actor.as_ref(),
             &command.request_id,
@@ -174,7 +174,7 @@ fn record_changes(
         refilter: command.refilter,
         ..ChangeDetails::new(&command.tenant, "", action)
     };
-    changes::record(context, command.actor.as_ref(), &command.request_id, details);
+    changes::record_change(context, command.actor.as_ref(), &command.request_id, details);
     Ok(())
 }
 
@@ -186,11 +186,11 @@ fn replay_delivery(
     let Some(mut delivery) = tables::get(context.txn, key)? else {
         return Ok(ReplayOutcome::Unknown);
     };
-    let target = context.delivery_destination(key)?;
+    let target = context.require_destination_context(key)?;
     if command.retransform {
         clear_transform_result(&mut delivery);
     }
-    set_filtering(&mut delivery, command.refilter);
+    set_refilter_for_next_run(&mut delivery, command.refilter);
     let rejected = match command.scope {
         ReplayScope::DeadLetters => match delivery.state {
             DeliveryState::Dead { .. } if !target.removed => None,
@@ -201,12 +201,14 @@ fn replay_delivery(
             | DeliveryState::Discarded { .. }
             | DeliveryState::Cancelled { .. } => Some(ReplayOutcome::NotDead),
         },
-        ReplayScope::Ended => replay_rejection(context, target, key, &delivery)?,
+        ReplayScope::Ended => replay_rejection_reason(context, target, key, &delivery)?,
         ReplayScope::Waiting => return retry_now(context, target, key, delivery),
     };
     match (rejected, &command.working_key) {
         (None, _) => {}
-        (Some(ReplayOutcome::KeyNeeded), Some(supplied)) => working_keys::insert(context, key, supplied),
+        (Some(ReplayOutcome::KeyNeeded), Some(supplied)) => {
+            working_keys::insert_decryption_key(context, key, supplied)
+        }
         (Some(rejected), _) => return Ok(rejected),
     }
     lifecycle::start_new_run(context, target, key, delivery)?;
@@ -221,7 +223,7 @@ pub(super) fn clear_transform_result(delivery: &mut Delivery) {
 
 /// Sets whether the delivery's next run must pass the current filters. Without `refilter`, an excluded delivery stays
 /// excluded, and a scheduled delivery keeps the setting of the replay that scheduled it.
-pub(super) fn set_filtering(delivery: &mut Delivery, refilter: bool) {
+pub(super) fn set_refilter_for_next_run(delivery: &mut Delivery, refilter: bool) {
     let is_scheduled = matches!(delivery.state, DeliveryState::Scheduled { .. });
     if refilter {
         delivery.filtering = FilteringState::Pending;
@@ -232,7 +234,7 @@ pub(super) fn set_filtering(delivery: &mut Delivery, refilter: bool) {
 
 /// Returns why a delivery cannot be replayed, or `None` if it can. A delivery that has already succeeded can be
 /// replayed too.
-pub(super) fn replay_rejection(
+pub(super) fn replay_rejection_reason(
     context: &ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
@@ -257,8 +259,8 @@ pub(super) fn replay_rejection(
             if retained.is_some_and(|retained| retained.stripped) {
                 return Ok(Some(ReplayOutcome::PayloadGone));
             }
-            let locked =
-                delivery.content == PayloadState::Sealed && working_keys::get(context.txn, key)?.is_none();
+            let locked = delivery.content == PayloadState::Sealed
+                && working_keys::get_decryption_key(context.txn, key)?.is_none();
             Ok(locked.then_some(ReplayOutcome::KeyNeeded))
         }
         DeliveryState::Scheduled { .. } => Ok(Some(ReplayOutcome::Underway)),

@@ -56,14 +56,14 @@ pub(super) fn handle(
     // Include `erase_payloads` in the hash, so that a request to erase payloads is not mistaken for a repeat of a
     // removal that kept them.
     let content_hash = u128::from(command.erase_payloads);
-    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+    if let Some(response) = requests::response_if_repeated(context.txn, &request, content_hash)? {
         return Ok(response);
     }
     let Some(mut tenant) = names::find_tenant(context.txn, &command.id)? else {
         return Ok(reject::not_found("tenant", &command.id));
     };
     if command.version != 0 && command.version != tenant.version {
-        return Ok(reject::version_moved(tenant.version));
+        return Ok(reject::version_conflict(tenant.version));
     }
 
     let key = TenantRemovalKey {
@@ -86,7 +86,7 @@ pub(super) fn handle(
             version: tenant.version,
             ..ChangeDetails::new(&tenant.id, "", Action::TenantRemovalStarted)
         };
-        changes::record(context, Some(&command.actor), &command.request_id, details);
+        changes::record_change(context, Some(&command.actor), &command.request_id, details);
     }
     advance_tenant_removal::run_step(context, &key, &mut tenant, removal)?;
     let result = RequestResult {

@@ -66,7 +66,7 @@ pub(super) fn handle(
         operation: RequestOperation::Update,
         id: &command.request_id,
     };
-    if let Some(response) = requests::stored_response(context.txn, &request, command.content_hash)? {
+    if let Some(response) = requests::response_if_repeated(context.txn, &request, command.content_hash)? {
         return Ok(response);
     }
     let Some(tenant) = names::find_tenant(context.txn, &command.tenant)? else {
@@ -78,7 +78,7 @@ pub(super) fn handle(
         return Ok(reject::not_found("destination", &command.id));
     };
     if command.version != destination.version {
-        return Ok(reject::version_moved(destination.version));
+        return Ok(reject::version_conflict(destination.version));
     }
 
     let releases_held = destination.spec.hold_behind_dead && !command.spec.hold_behind_dead;
@@ -113,7 +113,7 @@ pub(super) fn handle(
     destination.version += 1;
     context.put_destination(partition, tenant.number, &destination);
     for key in &dead {
-        let target = context.delivery_destination(key)?;
+        let target = context.require_destination_context(key)?;
         if let Some(delivery) = tables::get(context.txn, key)? {
             lifecycle::advance_ordering_group(context, target, key, &delivery)?;
         }
@@ -124,7 +124,7 @@ pub(super) fn handle(
         after: changes::destination_snapshot(&destination),
         ..ChangeDetails::new(&tenant.id, destination.id.as_str(), Action::DestinationUpdated)
     };
-    changes::record(context, command.actor.as_ref(), &command.request_id, details);
+    changes::record_change(context, command.actor.as_ref(), &command.request_id, details);
     let result = RequestResult {
         tenant: tenant.number,
         object: destination.number.0,

@@ -70,7 +70,7 @@ pub(super) fn handle(
     context: &mut ApplyContext<'_, '_>,
     command: &UpdatePortal,
 ) -> Result<Response, StoreError> {
-    let cluster = TenantId::none();
+    let cluster = TenantId::cluster_scope();
     let request = RequestIdentity {
         tenant: &cluster,
         object: RequestTarget::Portal,
@@ -83,12 +83,12 @@ pub(super) fn handle(
         actor: None,
         ..command.clone()
     });
-    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+    if let Some(response) = requests::response_if_repeated(context.txn, &request, content_hash)? {
         return Ok(response);
     }
     let before = portal::settings(context.txn)?;
     if command.version != 0 && command.version != before.version {
-        return Ok(reject::version_moved(before.version));
+        return Ok(reject::version_conflict(before.version));
     }
 
     let after = command.apply_to(before.clone());
@@ -106,7 +106,7 @@ pub(super) fn handle(
         after: Some(ObjectState::Portal(Box::new(after))),
         ..ChangeDetails::new(&cluster, "", Action::PortalUpdated)
     };
-    changes::record(context, command.actor.as_ref(), &command.request_id, details);
+    changes::record_change(context, command.actor.as_ref(), &command.request_id, details);
     let result = RequestResult {
         tenant: TenantNo(0),
         object: 0,

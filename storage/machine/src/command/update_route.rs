@@ -72,7 +72,7 @@ pub(super) fn handle(
         operation: RequestOperation::Update,
         id: &command.request_id,
     };
-    if let Some(response) = requests::stored_response(context.txn, &request, command.content_hash)? {
+    if let Some(response) = requests::response_if_repeated(context.txn, &request, command.content_hash)? {
         return Ok(response);
     }
     let Some(mut tenant) = names::find_tenant(context.txn, &command.tenant)? else {
@@ -88,7 +88,7 @@ pub(super) fn handle(
         return Ok(reject::not_found("route", &command.id));
     };
     if command.version != route.version {
-        return Ok(reject::version_moved(route.version));
+        return Ok(reject::version_conflict(route.version));
     }
     let named = names::find_destination(context.txn, partition, tenant.number, &command.destination)?;
     let Some(destination) = named else {
@@ -119,7 +119,7 @@ pub(super) fn handle(
         after: changes::route_snapshot(&route),
         ..ChangeDetails::new(&tenant.id, route.id.as_str(), Action::RouteUpdated)
     };
-    changes::record(context, command.actor.as_ref(), &command.request_id, details);
+    changes::record_change(context, command.actor.as_ref(), &command.request_id, details);
     let result = RequestResult {
         tenant: tenant.number,
         object: route.first.0,

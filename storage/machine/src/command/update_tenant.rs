@@ -69,17 +69,17 @@ pub(super) fn handle(
         operation: RequestOperation::Update,
         id: &command.request_id,
     };
-    if let Some(response) = requests::stored_response(context.txn, &request, command.content_hash)? {
+    if let Some(response) = requests::response_if_repeated(context.txn, &request, command.content_hash)? {
         return Ok(response);
     }
     let Some(mut tenant) = names::find_tenant(context.txn, &command.id)? else {
         return Ok(reject::not_found("tenant", &command.id));
     };
     if tenant.deleting {
-        return Ok(reject::tenant_deleting(&tenant.id));
+        return Ok(reject::tenant_being_removed(&tenant.id));
     }
     if command.version != tenant.version {
-        return Ok(reject::version_moved(tenant.version));
+        return Ok(reject::version_conflict(tenant.version));
     }
 
     let before = changes::tenant_snapshot(&tenant);
@@ -110,7 +110,7 @@ pub(super) fn handle(
         after: changes::tenant_snapshot(&tenant),
         ..ChangeDetails::new(&tenant.id, "", Action::TenantUpdated)
     };
-    changes::record(context, command.actor.as_ref(), &command.request_id, details);
+    changes::record_change(context, command.actor.as_ref(), &command.request_id, details);
     let result = RequestResult {
         tenant: tenant.number,
         object: 0,

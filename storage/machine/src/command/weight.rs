@@ -11,7 +11,7 @@ impl Command {
     /// Returns the maximum number of deliveries, or comparable items, that the command creates, changes or deletes.
     pub fn weight(&self) -> usize {
         match self {
-            Self::AcceptEvents(command) => accept_weight(command),
+            Self::AcceptEvents(command) => accept_events_weight(command),
             Self::RecordAttempts(command) => command.attempts.len(),
             Self::StartReplay(command) => command.deliveries.len(),
             Self::DiscardDeadLetters(command) => command.deliveries.len(),
@@ -84,7 +84,7 @@ impl Batch {
     }
 }
 
-fn accept_weight(command: &AcceptEvents) -> usize {
+fn accept_events_weight(command: &AcceptEvents) -> usize {
     // Compute each event's weight, where one unit is the cost of one delivery. An event without destinations must still
     // be stored, so it counts as one delivery. Each attribute adds only a small row to the search index, so eight
     // attributes count as one delivery.

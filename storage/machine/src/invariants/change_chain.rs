@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use pushrail_model::ids::ChangeId;
 
-use crate::change_chain::hash;
+use crate::change_chain::hash_change;
 use crate::invariants::{InvariantChecker, all_rows};
 use crate::keys::{ChangeHeadKey, ChangeKey};
 use crate::store::{KeyRange, StoreError, StoreReader};
@@ -24,20 +24,20 @@ pub(super) fn check_chains(check: &mut InvariantChecker, read: &dyn StoreReader)
             tenant: key.tenant.0.clone(),
         };
         let Some(link) = &change.link else {
-            check.expect(!heads.contains_key(&head_key), || {
+            check.record_violation_unless(!heads.contains_key(&head_key), || {
                 format!("the change {key:?} has no hash, although an earlier change of its tenant has one")
             });
             continue;
         };
         let before = heads.get(&head_key).cloned().unwrap_or_default();
         let follows = link.number == before.number + 1 && link.previous == before.hash;
-        check.expect(follows, || {
+        check.record_violation_unless(follows, || {
             format!(
                 "the change {key:?} has the link {link:?}, which does not continue the chain from {before:?}"
             )
         });
-        let is_valid = link.hash == hash(ChangeId(key.seq), &change);
-        check.expect(is_valid, || {
+        let is_valid = link.hash == hash_change(ChangeId(key.seq), &change);
+        check.record_violation_unless(is_valid, || {
             format!("the stored hash of the change {key:?} does not match its content")
         });
         let head = ChangeHead {
@@ -48,7 +48,7 @@ pub(super) fn check_chains(check: &mut InvariantChecker, read: &dyn StoreReader)
     }
     let stored = tables::read_rows::<ChangeHeadKey>(read, KeyRange::prefix(&[HEADS_TAG]), usize::MAX)?;
     let stored: BTreeMap<_, _> = stored.into_iter().collect();
-    check.expect(stored == heads, || {
+    check.record_violation_unless(stored == heads, || {
         format!("the stored heads of the change log's hash chains are {stored:?}, but should be {heads:?}")
     });
     Ok(())

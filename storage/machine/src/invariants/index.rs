@@ -55,7 +55,7 @@ pub(super) fn check_attempt_index(
         };
         let is_indexed = found.remove(&failed);
         let is_reached = coverage.covers_attempts(&key.encode());
-        check.expect(is_indexed || !is_reached, || {
+        check.record_violation_unless(is_indexed || !is_reached, || {
             format!("the index of failed attempts lacks {key:?}")
         });
     }

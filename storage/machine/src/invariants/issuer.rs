@@ -10,10 +10,10 @@ use crate::store::{StoreError, StoreReader};
 pub(super) fn check(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
     let issuer = query::issuer(read)?;
     let count = issuer.keys.len();
-    check.expect(issuer.is_enabled() == (count > 0) && count <= KEYS_MAX, || {
+    check.record_violation_unless(issuer.is_enabled() == (count > 0) && count <= KEYS_MAX, || {
         format!("the issuer has the URL {:?} and {count} keys", issuer.url)
     });
-    check.expect(issuer.keys.is_sorted_by_key(|key| key.signs_from), || {
+    check.record_violation_unless(issuer.keys.is_sorted_by_key(|key| key.signs_from), || {
         "the issuer's keys are not sorted by the time from which they sign".to_owned()
     });
     Ok(())

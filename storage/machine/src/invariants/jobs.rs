@@ -19,7 +19,7 @@ pub(super) fn check_outcomes(check: &mut InvariantChecker, read: &dyn StoreReade
             continue;
         };
         let is_scheduled = matches!(delivery.state, DeliveryState::Scheduled { .. });
-        check.expect(is_scheduled, || {
+        check.record_violation_unless(is_scheduled, || {
             format!("the delivery {key:?} has ended, but still refers to the job that tracks it: {by:?}")
         });
         let job = JobKey {
@@ -36,7 +36,7 @@ pub(super) fn check_outcomes(check: &mut InvariantChecker, read: &dyn StoreReade
             outcome.retrying == found[1] && ended + found[0] + found[1] == job.taken
         });
         let skips_add_up = job.skipped.is_none_or(|skipped| skipped.total() == job.passed);
-        check.expect(adds_up && skips_add_up, || {
+        check.record_violation_unless(adds_up && skips_add_up, || {
             format!(
                 "the counters of {job:?} do not add up; its numbers of pending and retrying deliveries are \
                  {found:?}"
@@ -56,7 +56,7 @@ pub(super) fn check_backfills(
         let key: EventKey = tables::decode_key(key)?;
         let new = events::decode_row(&key, value)?.new;
         let distinct = new.destinations.iter().collect::<BTreeSet<_>>().len();
-        check.expect(
+        check.record_violation_unless(
             distinct == new.destinations.len() && distinct <= limits::EVENT_DESTINATIONS_MAX,
             || format!("{key:?} has the destinations {:?}", new.destinations),
         );
@@ -68,7 +68,7 @@ pub(super) fn check_backfills(
             },
         )?;
         let is_changed = new.decisions.iter().any(|decision| decision.backfill.is_some());
-        check.expect(
+        check.record_violation_unless(
             !is_changed || mark.is_some_and(|BackfillWatermark(before)| key.seq < before),
             || format!("the event {key:?} was backfilled, but the tenant's `BackfillWatermark` mark {mark:?} does not cover it"),
         );

@@ -26,7 +26,7 @@ pub(super) fn check(check: &mut InvariantChecker, read: &dyn StoreReader) -> Res
             state,
             Some(DeliveryState::Scheduled { .. } | DeliveryState::Dead { .. })
         );
-        check.expect(open, || {
+        check.record_violation_unless(open, || {
             format!(
                 "{row:?} is in an ordering group, but its delivery is neither scheduled nor dead: {state:?}"
             )
@@ -50,7 +50,7 @@ pub(super) fn check(check: &mut InvariantChecker, read: &dyn StoreReader) -> Res
         };
         // At a removed destination, a group may have no head, because all its deliveries are being cancelled.
         let removed = tables::get(read, &destination)?.is_some_and(|destination| destination.is_removed());
-        check.expect(removed || heads == 1, || {
+        check.record_violation_unless(removed || heads == 1, || {
             format!(
                 "the ordering group {group:?} has {heads} deliveries at its head, but must have exactly one"
             )

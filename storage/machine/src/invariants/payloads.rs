@@ -12,7 +12,10 @@ use crate::store::{StoreError, StoreReader};
 use crate::tables::events;
 use crate::working_keys;
 
-pub(super) fn check(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
+pub(super) fn check_payload_keys_and_erasure(
+    check: &mut InvariantChecker,
+    read: &dyn StoreReader,
+) -> Result<(), StoreError> {
     let mut needed: BTreeMap<WorkingKeyRowKey, u32> = BTreeMap::new();
     for (key, delivery) in all_rows::<DeliveryKey>(read)? {
         match (delivery.content, delivery.state.is_open()) {
@@ -36,7 +39,7 @@ pub(super) fn check(check: &mut InvariantChecker, read: &dyn StoreReader) -> Res
                 seq: key.seq,
             },
         )?;
-        check.expect(event.is_some_and(|event| event.stripped.is_none()), || {
+        check.record_violation_unless(event.is_some_and(|event| event.stripped.is_none()), || {
             format!("the transform result {key:?} is still stored, although its event's payload was deleted")
         });
     }

@@ -13,7 +13,7 @@ use crate::keys::{
 };
 use crate::query::{api_keys, removals};
 use crate::store::{KeyRange, StoreError, StoreReader};
-use crate::tables::cluster::{clock, next_tenant};
+use crate::tables::cluster::{cluster_time, next_tenant_initial_values};
 use crate::tables::names::DestinationNameRow;
 
 /// Checks that ids map to the right objects and that the tenants' counts are correct. Returns each destination's shard.
@@ -28,7 +28,7 @@ pub(super) fn check_destinations(
     let mut expected = BTreeMap::new();
     let restored = crate::query::restore_origin(read)?.is_some();
     for (key, destination) in all_rows::<DestinationKey>(read)? {
-        check.expect(
+        check.record_violation_unless(
             destination.state.is_on_hold() == destination.held_since.is_some()
                 || (restored && !destination.state.is_on_hold()),
             || {
@@ -38,14 +38,14 @@ pub(super) fn check_destinations(
                 )
             },
         );
-        check.expect(
+        check.record_violation_unless(
             destination.previous.len() <= limits::PREVIOUS_CREDENTIALS_MAX,
             || format!("destination {} has too many previous credentials", destination.id),
         );
         targets.insert((key.partition, key.tenant, key.destination), destination.shard);
         if destination.is_removed() {
             let bare = destination.spec.credential.is_empty() && destination.previous.is_empty();
-            check.expect(bare, || {
+            check.record_violation_unless(bare, || {
                 format!("removed destination {} still has a credential", destination.id)
             });
             continue;
@@ -62,7 +62,7 @@ pub(super) fn check_destinations(
         .into_iter()
         .map(|(name, DestinationNameRow(number))| (name, number))
         .collect();
-    check.expect(found == expected, || {
+    check.record_violation_unless(found == expected, || {
         "the `DestinationNames` table does not match the stored destinations".to_owned()
     });
     Ok(targets)
@@ -85,7 +85,7 @@ fn check_tenants(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result
                 .filter(|(other, _)| (other.partition, other.tenant) == (key.partition, key.tenant))
                 .count(),
         );
-        check.expect(
+        check.record_violation_unless(
             counted == (tenant.destinations as usize, tenant.routes as usize),
             || {
                 format!(
@@ -94,7 +94,7 @@ fn check_tenants(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result
                 )
             },
         );
-        check.expect(Partition::for_tenant(&tenant.id) == key.partition, || {
+        check.record_violation_unless(Partition::for_tenant(&tenant.id) == key.partition, || {
             format!("tenant {} is stored in the wrong partition", tenant.id)
         });
         match tenant.removed {
@@ -103,7 +103,7 @@ fn check_tenants(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result
                     id: tenant.id.clone(),
                 });
             }
-            Some(_) => check.expect(counted == (0, 0), || {
+            Some(_) => check.record_violation_unless(counted == (0, 0), || {
                 format!(
                     "tenant {} was removed, but still has destinations or routes",
                     tenant.id
@@ -131,7 +131,7 @@ fn check_tenant_removals(check: &mut InvariantChecker, read: &dyn StoreReader) -
     for (key, tenant) in all_rows::<TenantKey>(read)? {
         let removal = running.get(&(key.partition, key.tenant));
         let is_valid = tenant.deleting == removal.is_some() && !(tenant.deleting && tenant.removed.is_some());
-        check.expect(is_valid, || {
+        check.record_violation_unless(is_valid, || {
             format!("the deletion state of {tenant:?} does not match its removal row {removal:?}")
         });
         if tenant.removed.is_none() && removal.is_none_or(|removal| !removal.keys_revoked) {
@@ -141,13 +141,13 @@ fn check_tenant_removals(check: &mut InvariantChecker, read: &dyn StoreReader) -
     for (key, destination) in all_rows::<DestinationKey>(read)? {
         let removal = running.get(&(key.partition, key.tenant));
         let is_ahead = removal.is_none_or(|removal| key.destination >= removal.next_destination);
-        check.expect(is_ahead || destination.is_removed(), || {
+        check.record_violation_unless(is_ahead || destination.is_removed(), || {
             format!("the destination {key:?} was skipped by the removal of its tenant")
         });
     }
     for key in api_keys::list_all(read)? {
         let is_valid = key.tenant.as_ref().is_none_or(|id| may_have_keys.contains(id));
-        check.expect(is_valid, || format!("API key {} still exists, although its tenant is missing, was removed or has had its keys revoked", key.id));
+        check.record_violation_unless(is_valid, || format!("API key {} still exists, although its tenant is missing, was removed or has had its keys revoked", key.id));
     }
     Ok(())
 }
@@ -177,7 +177,7 @@ pub(super) fn check_removals_and_changes(
         };
         let counts = crate::tables::get(read, &counts)?.unwrap_or_default();
         let is_drained = (counts.scheduled, counts.dead) == (0, 0);
-        check.expect(is_drained || removals.contains(&removal), || {
+        check.record_violation_unless(is_drained || removals.contains(&removal), || {
             format!("{key:?} was removed and still has scheduled or dead deliveries, but has no `DestinationRemoval` row to get \
                  them cancelled")
         });
@@ -195,12 +195,12 @@ pub(super) fn check_removals_and_changes(
         .map(|(key, route)| (key.partition, key.tenant, route.number))
         .collect();
     for key in key_set(&all_rows::<PreviousRouteKey>(read)?) {
-        check.expect(!current.contains(&(key.partition, key.tenant, key.route)), || {
+        check.record_violation_unless(!current.contains(&(key.partition, key.tenant, key.route)), || {
             format!("the former route {key:?} has the same number as a current route")
         });
     }
-    check_versions(check, read)?;
-    check_requests(check, read)?;
+    check_removed_object_versions(check, read)?;
+    check_request_expiry_index(check, read)?;
 
     let changes = key_set(&all_rows::<ChangeKey>(read)?);
     let expected = changes.iter().map(ChangeKey::time_index_key).collect();
@@ -222,7 +222,7 @@ fn check_removal_cursors(check: &mut InvariantChecker, read: &dyn StoreReader) -
     for key in all_keys::<DueKey>(read)? {
         let removal = removal_of(key.shard.partition(), key.tenant, key.destination);
         let ahead = removal.is_none_or(|removal| (key.due, key.seq) >= removal.waiting);
-        check.expect(ahead, || {
+        check.record_violation_unless(ahead, || {
             format!(
                 "the delivery {key:?} is still scheduled, because the removal of its destination skipped it"
             )
@@ -231,7 +231,7 @@ fn check_removal_cursors(check: &mut InvariantChecker, read: &dyn StoreReader) -
     for key in key_set(&all_rows::<DeadLetterKey>(read)?) {
         let removal = removal_of(key.partition, key.tenant, key.destination);
         let ahead = removal.is_none_or(|removal| (key.died, key.seq) >= removal.dead);
-        check.expect(ahead, || {
+        check.record_violation_unless(ahead, || {
             format!("the dead letter {key:?} still exists, because the removal of its destination skipped it")
         });
     }
@@ -253,7 +253,7 @@ fn check_previous_settings(check: &mut InvariantChecker, read: &dyn StoreReader)
             tenant: key.tenant,
         };
         let has_tenant = crate::tables::get(read, &owner)?.is_some_and(|tenant| tenant.removed.is_none());
-        check.expect(is_earlier && has_tenant, || {
+        check.record_violation_unless(is_earlier && has_tenant, || {
             format!(
                 "{key:?} belongs to a removed tenant, or is not an earlier version of a stored destination"
             )
@@ -264,15 +264,18 @@ fn check_previous_settings(check: &mut InvariantChecker, read: &dyn StoreReader)
 
 /// Checks that `spent_version` covers the versions of all removed objects. A new object starts above `spent_version`,
 /// so it never repeats a version of an earlier object with the same id.
-fn check_versions(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
+fn check_removed_object_versions(
+    check: &mut InvariantChecker,
+    read: &dyn StoreReader,
+) -> Result<(), StoreError> {
     let mut spent = BTreeMap::new();
     for (key, tenant) in all_rows::<TenantKey>(read)? {
-        let next = next_tenant(read, key.partition)?;
-        check.expect(key.tenant < next.number, || {
+        let next = next_tenant_initial_values(read, key.partition)?;
+        check.record_violation_unless(key.tenant < next.number, || {
             format!("the number of {key:?} would be assigned again to a new tenant")
         });
         let highest = tenant.version.max(tenant.spent_version);
-        check.expect(tenant.removed.is_none() || highest <= next.spent_version, || {
+        check.record_violation_unless(tenant.removed.is_none() || highest <= next.spent_version, || {
             format!(
                 "the removed tenant {key:?} used versions up to {highest}, above `spent_version` in {next:?}"
             )
@@ -284,7 +287,7 @@ fn check_versions(check: &mut InvariantChecker, read: &dyn StoreReader) -> Resul
         let is_valid = destination.credential_version <= destination.version
             && (!destination.is_removed()
                 || destination.version <= spent_version((key.partition, key.tenant)));
-        check.expect(is_valid, || {
+        check.record_violation_unless(is_valid, || {
             format!(
                 "{key:?} has version {}, which is below its credential's version {}, or is above its tenant's \
                  `spent_version` although the destination was removed",
@@ -293,7 +296,7 @@ fn check_versions(check: &mut InvariantChecker, read: &dyn StoreReader) -> Resul
         });
     }
     for (key, route) in all_rows::<RouteKey>(read)? {
-        check.expect(route.first <= route.number, || {
+        check.record_violation_unless(route.first <= route.number, || {
             format!(
                 "the route {key:?} has the number {}, which is below the number {} that it was created with",
                 route.number, route.first
@@ -304,12 +307,15 @@ fn check_versions(check: &mut InvariantChecker, read: &dyn StoreReader) -> Resul
 }
 
 /// Checks that each stored request result has a row in the expiry index.
-fn check_requests(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
-    let now = clock(read)?;
+fn check_request_expiry_index(
+    check: &mut InvariantChecker,
+    read: &dyn StoreReader,
+) -> Result<(), StoreError> {
+    let now = cluster_time(read)?;
     let known = all_rows::<RequestKey>(read)?;
     for (key, request) in &known {
         let is_valid = !key.id.is_empty() && request.at <= now && request.result.version > 0;
-        check.expect(is_valid, || {
+        check.record_violation_unless(is_valid, || {
             format!("the stored request {key:?} has an empty id, a future time or version 0: {request:?}")
         });
     }
@@ -335,7 +341,7 @@ pub(super) fn check_versions_increase(
             continue;
         };
         let rises = if was == *is { *new >= old } else { *new > old };
-        check.expect(rises, || {
+        check.record_violation_unless(rises, || {
             format!("the version of {name:?} decreased or was reused: {old} ({was:?}) became {new} ({is:?})")
         });
     }

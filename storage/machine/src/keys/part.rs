@@ -128,7 +128,7 @@ impl KeyPart for TenantId {
     fn read(rest: &mut &[u8]) -> Option<Self> {
         match std::mem::take(rest) {
             // The change log uses an empty tenant id for changes that concern the whole cluster.
-            [] => Some(Self::none()),
+            [] => Some(Self::cluster_scope()),
             name => std::str::from_utf8(name).ok()?.parse().ok(),
         }
     }

@@ -34,7 +34,7 @@ pub(crate) fn list_for_tenant(read: &dyn StoreReader, tenant: &TenantId) -> Resu
 
 /// The requests that a node denied in one minute.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DeniedRow {
+pub struct DeniedRequestCount {
     /// The start of the minute.
     pub minute: Timestamp,
     /// The node that denied the requests.
@@ -45,21 +45,21 @@ pub struct DeniedRow {
 
 /// Returns records of denied requests, newest first, each with its storage key. `from` is the last storage key of the
 /// previous page.
-pub fn list_denied(
+pub fn list_denied_requests(
     read: &dyn StoreReader,
     now: Timestamp,
     from: Option<&[u8]>,
     limit: usize,
-) -> Result<Vec<(Vec<u8>, DeniedRow)>, StoreError> {
+) -> Result<Vec<(Vec<u8>, DeniedRequestCount)>, StoreError> {
     let range = KeyRange {
-        start: first_retained_key(now),
+        start: first_unexpired_denial_key(now),
         end: from.map(<[u8]>::to_vec).or_else(|| prefix_end(&[DENIED_TAG])),
         direction: Direction::Descending,
     };
     let rows = tables::read_rows::<DeniedRequestsKey>(read, range, limit)?;
     let row = |(key, denied): (DeniedRequestsKey, DenialSummary)| {
         let minute = Timestamp(u64::from(key.minute).saturating_mul(MINUTE.0));
-        let row = DeniedRow {
+        let row = DeniedRequestCount {
             minute,
             node: key.node,
             denied,
@@ -87,13 +87,13 @@ pub fn epoch_minute(at: Timestamp) -> u32 {
     u32::try_from(at.0 / MINUTE.0).unwrap_or(u32::MAX)
 }
 
-fn first_retained_key(now: Timestamp) -> Vec<u8> {
+fn first_unexpired_denial_key(now: Timestamp) -> Vec<u8> {
     prefix(&[&DENIED_TAG, &epoch_minute(now.minus(limits::DENIAL_RETENTION))])
 }
 
 /// Returns the key range of the expired records of denied requests.
 pub(crate) fn expired_denials_range(now: Timestamp) -> Option<(Vec<u8>, Vec<u8>)> {
     let start = vec![DENIED_TAG];
-    let end = first_retained_key(now);
+    let end = first_unexpired_denial_key(now);
     (start < end).then_some((start, end))
 }

@@ -19,8 +19,8 @@ use crate::query::event::{delivery_keys, has_event_type};
 use crate::query::page::{Page, PageBudget, PageBuilder, range_after_cursor};
 use crate::retention;
 use crate::store::{Direction, KeyRange, StoreError, StoreReader};
-use crate::tables::cluster::clock;
-use crate::tables::{self, damaged_error};
+use crate::tables::cluster::cluster_time;
+use crate::tables::{self, corrupt_row_error};
 
 /// Returns a delivery's latest attempts, at most `newest` of them, in the order in which they were recorded. Expired
 /// attempts are omitted.
@@ -30,7 +30,7 @@ pub fn list_for_delivery(
     delivery: &Delivery,
     newest: usize,
 ) -> Result<Vec<AttemptRecord>, StoreError> {
-    let now = clock(read)?;
+    let now = cluster_time(read)?;
     let skipped = delivery.marks.len().saturating_sub(newest);
     let mut records = Vec::with_capacity(delivery.marks.len() - skipped);
     for mark in &delivery.marks[skipped..] {
@@ -74,7 +74,7 @@ pub fn list_for_event(
             Direction::Descending => position < from,
         })
     };
-    let now = clock(read)?;
+    let now = cluster_time(read)?;
     for (position, row) in rows {
         if !is_after_cursor(&position) {
             continue;
@@ -84,7 +84,7 @@ pub fn list_for_event(
             break;
         }
         let record = read_referenced_record(read, &row, now)?;
-        builder.record_row(position, record.filter(|record| filter.matches(record)));
+        builder.record_examined_row(position, record.filter(|record| filter.matches(record)));
     }
     Ok(builder.finish())
 }
@@ -114,7 +114,7 @@ fn read_referenced_record(
     let record = tables::get(read, row)?;
     if record.is_none() && !retention::attempt_may_have_expired(row.start, now) {
         let detail = "a delivery refers to this attempt record, but the record is missing";
-        return Err(damaged_error(AttemptKey::TABLE, &row.encode(), detail));
+        return Err(corrupt_row_error(AttemptKey::TABLE, &row.encode(), detail));
     }
     record.map(|record| with_batch_response(read, record)).transpose()
 }
@@ -207,7 +207,7 @@ impl AttemptFilter {
     }
 
     /// Whether the filter can match only attempts that are in the index of failed attempts.
-    fn is_indexed(&self) -> bool {
+    fn can_use_failed_attempt_index(&self) -> bool {
         self.outcome == Some(OutcomeKind::Failed)
             || self.cause.is_some()
             || self.status.is_some_and(is_failure_status)
@@ -219,7 +219,7 @@ impl AttemptFilter {
         // A filter by event may have to search the whole attempt log, so use the per-tenant index for it. That index
         // holds only keys, whereas the destination's records include the responses and are slower to scan.
         self.destination
-            .filter(|_| self.event.is_none() && !self.is_indexed())
+            .filter(|_| self.event.is_none() && !self.can_use_failed_attempt_index())
     }
 
     /// Whether a record matches the filter. The event type is not checked here.
@@ -243,7 +243,7 @@ impl AttemptFilter {
 
 /// Whether a destination's latest requests all failed transiently. Returns `true` only if at least `exchanges` requests
 /// failed in a row, over a period of at least `time`. This function reads at most 500 attempts.
-pub fn has_only_transient_failures(
+pub fn recent_requests_failed_transiently(
     read: &dyn StoreReader,
     tenant_key: (Partition, TenantNo),
     destination: DestinationNo,
@@ -298,7 +298,7 @@ pub fn list(
 ) -> Result<Page<AttemptRecord>, StoreError> {
     let mut builder = PageBuilder::new(budget);
     let destination = filter.scannable_destination();
-    let coverage = if filter.is_indexed() {
+    let coverage = if filter.can_use_failed_attempt_index() {
         tables::get(read, &IndexCoverageKey {})?
     } else {
         None
@@ -358,7 +358,7 @@ fn scan_destination(
         }
         let is_match = filter.matches(&record) && matches_event_type(read, filter, &record, builder)?;
         let record = is_match.then(|| with_batch_response(read, record)).transpose()?;
-        builder.record_row(key.encode(), record);
+        builder.record_examined_row(key.encode(), record);
         Ok(tables::continue_if(true))
     })?;
     Ok(ended)
@@ -380,7 +380,7 @@ fn scan_tenant(
         let key = by_tenant.attempt_key();
         if filter.may_match(key.seq, key.destination) {
             let record = read_if_matching(read, filter, &key, builder)?;
-            builder.record_row(by_tenant.encode(), record);
+            builder.record_examined_row(by_tenant.encode(), record);
         } else {
             builder.skip_key(&by_tenant.encode());
         }
@@ -449,8 +449,10 @@ fn days_to_scan(
         return Ok(Vec::new());
     }
     let all = KeyRange::prefix(&[]);
-    let (Some(first), Some(last)) = (first_day(read, all.clone())?, first_day(read, all.descending())?)
-    else {
+    let (Some(first), Some(last)) = (
+        first_day_with_attempts(read, all.clone())?,
+        first_day_with_attempts(read, all.descending())?,
+    ) else {
         return Ok(Vec::new());
     };
     let first = first.max(filter.since.day());
@@ -468,7 +470,7 @@ fn days_to_scan(
     })
 }
 
-fn first_day(read: &dyn StoreReader, range: KeyRange) -> Result<Option<u32>, StoreError> {
+fn first_day_with_attempts(read: &dyn StoreReader, range: KeyRange) -> Result<Option<u32>, StoreError> {
     let mut day = None;
     tables::scan_keys(read, range, |key: AttemptByTenantKey| {
         day = Some(key.day);

@@ -11,7 +11,7 @@ use pushrail_model::time::Timestamp;
 use crate::keys::{ChangeByTimeKey, ChangeKey, TableKey, TerminatedString, prefix};
 use crate::query::page::{Page, range_after_cursor};
 use crate::store::{Direction, KeyRange, StoreError, StoreReader};
-use crate::tables::{self, continue_if, damaged_error};
+use crate::tables::{self, continue_if, corrupt_row_error};
 
 /// The range of change log entries to scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub fn list(
             tables::scan_keys(read, range, |key: ChangeByTimeKey| {
                 let change_key = key.change_key();
                 let change = tables::get(read, &change_key)?.ok_or_else(|| {
-                    damaged_error(
+                    corrupt_row_error(
                         ChangeKey::TABLE,
                         &change_key.encode(),
                         "the index refers to a missing change",

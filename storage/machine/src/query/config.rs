@@ -51,7 +51,7 @@ pub fn destination(
 
 /// Returns the tenant's destination with this id. If there is none, returns the last removed destination that had the
 /// id, because its deliveries and attempts may still be stored.
-pub fn last_destination(
+pub fn current_or_removed_destination(
     read: &dyn StoreReader,
     tenant: &Tenant,
     id: &DestinationId,
@@ -113,7 +113,7 @@ pub fn route(read: &dyn StoreReader, tenant: &Tenant, id: &RouteId) -> Result<Op
 }
 
 /// Returns a route as it was before it was changed or removed. `number` is the internal number that the route had then.
-pub fn previous_route(
+pub fn previous_route_version(
     read: &dyn StoreReader,
     tenant: &Tenant,
     number: RouteNo,

@@ -80,7 +80,7 @@ pub fn list(
                 return Ok(builder.stop_scan());
             }
             let matches = matches(read, &mut builder, filter, &letter)?;
-            builder.record_row(key.encode(), matches.then_some(letter));
+            builder.record_examined_row(key.encode(), matches.then_some(letter));
             Ok(continue_if(true))
         },
     )?;
@@ -125,7 +125,7 @@ pub fn for_delivery(read: &dyn StoreReader, key: &DeliveryKey) -> Result<Option<
 
 /// The number of a destination's dead letters with one cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CauseTotal {
+pub struct DeadLetterCountByCause {
     /// The destination.
     pub destination: DestinationNo,
     /// The cause.
@@ -141,7 +141,7 @@ pub fn count_by_cause(
     destination: Option<DestinationNo>,
     from: Option<&[u8]>,
     limit: usize,
-) -> Result<Page<CauseTotal>, StoreError> {
+) -> Result<Page<DeadLetterCountByCause>, StoreError> {
     let key_prefix = match &destination {
         Some(destination) => prefix(&[&partition, &tenant, destination]),
         None => prefix(&[&partition, &tenant]),
@@ -158,12 +158,12 @@ pub fn count_by_cause(
             if builder.is_exhausted() {
                 return Ok(builder.stop_scan());
             }
-            let group = CauseTotal {
+            let group = DeadLetterCountByCause {
                 destination: key.destination,
                 cause: key.cause,
                 dead,
             };
-            builder.record_row(key.encode(), Some(group));
+            builder.record_examined_row(key.encode(), Some(group));
             Ok(continue_if(true))
         },
     )?;
@@ -240,7 +240,7 @@ pub fn histogram(
 
 /// Returns the key after which the `CountCauses` backfill continues, or `None` if all dead letters have been counted by
 /// cause.
-pub fn counting_cursor(read: &dyn StoreReader) -> Result<Option<Bytes>, StoreError> {
+pub fn cause_count_backfill_cursor(read: &dyn StoreReader) -> Result<Option<Bytes>, StoreError> {
     let counting = tables::get(read, &CauseCountingKey {})?.unwrap_or_default();
     Ok((!counting.done).then_some(counting.counted_to))
 }

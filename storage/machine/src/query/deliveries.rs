@@ -11,7 +11,7 @@ use crate::query::event::delivery_keys;
 use crate::query::events::first_event_since;
 use crate::query::page::{Page, PageBudget, PageBuilder, range_after_cursor, successor_key};
 use crate::store::{Direction, KeyRange, StoreError, StoreReader};
-use crate::tables::{self, continue_if, damaged_error, events};
+use crate::tables::{self, continue_if, corrupt_row_error, events};
 
 /// A filter for deliveries. Unset fields match everything.
 #[derive(Clone, Debug)]
@@ -168,7 +168,7 @@ fn scan_destination(
             builder.charge_read(event.as_ref().map_or(0, |event| event.new.payload.bytes.len()));
             found = filter.row_if_type_matches(key, delivery, event.as_ref());
         }
-        builder.record_row(key.encode(), found);
+        builder.record_examined_row(key.encode(), found);
         Ok(continue_if(true))
     })
 }
@@ -190,7 +190,7 @@ impl<'a> DeliveryCursor<'a> {
     }
 
     /// Narrows `range` to the cursor's event and the events after it.
-    fn narrow(&self, mut range: KeyRange) -> KeyRange {
+    fn narrow_range(&self, mut range: KeyRange) -> KeyRange {
         match range.direction {
             Direction::Ascending => {
                 if self.event > range.start.as_slice() {
@@ -209,7 +209,7 @@ impl<'a> DeliveryCursor<'a> {
 
     /// Whether the delivery at index `index` of the event at `key` comes after the cursor, in the direction of the
     /// scan.
-    fn is_before(&self, key: &[u8], index: u16, direction: Direction) -> bool {
+    fn precedes_delivery(&self, key: &[u8], index: u16, direction: Direction) -> bool {
         self.event != key
             || match direction {
                 Direction::Ascending => index > self.index,
@@ -228,7 +228,7 @@ fn scan_tenant(
 ) -> Result<(), StoreError> {
     let direction = range.direction;
     let range = match &from {
-        Some(from) => from.narrow(range),
+        Some(from) => from.narrow_range(range),
         None => range,
     };
     read.scan(EventKey::TABLE, range, &mut |event_key, value| {
@@ -249,7 +249,7 @@ fn scan_tenant(
         for (index, key) in keys {
             if from
                 .as_ref()
-                .is_some_and(|from| !from.is_before(event_key, index, direction))
+                .is_some_and(|from| !from.precedes_delivery(event_key, index, direction))
             {
                 continue;
             }
@@ -258,7 +258,7 @@ fn scan_tenant(
             }
             let delivery = tables::get(read, &key)?;
             let delivery = delivery.ok_or_else(|| {
-                damaged_error(
+                corrupt_row_error(
                     DeliveryKey::TABLE,
                     &key.encode(),
                     "an event lists this delivery, but the delivery's row is missing",
@@ -269,7 +269,7 @@ fn scan_tenant(
             } else {
                 None
             };
-            builder.record_row([event_key, &index.to_be_bytes()].concat(), found);
+            builder.record_examined_row([event_key, &index.to_be_bytes()].concat(), found);
         }
         Ok(continue_if(true))
     })

@@ -35,7 +35,7 @@ pub fn resolve_keys(
     for id in ids {
         let mut found = None;
         if id.event.partition == partition {
-            found = probe_destinations(read, tenant, *id, &recent)?;
+            found = find_key_by_probing_destinations(read, tenant, *id, &recent)?;
             if found.is_none() {
                 found = resolve_key(read, tenant, *id)?;
                 recent.extend(found.map(|key| key.destination));
@@ -52,7 +52,7 @@ pub fn resolve_keys(
 /// Tries to find the key of the delivery `id` without reading its event, by trying each of `destinations`. An event has
 /// one delivery per destination, so a delivery of the event whose `destination_index` equals `id.place` is the right
 /// one.
-fn probe_destinations(
+fn find_key_by_probing_destinations(
     read: &dyn StoreReader,
     tenant: TenantNo,
     id: DeliveryId,
@@ -100,7 +100,7 @@ pub fn transform_result(
 }
 
 /// Returns the type of a delivery's destination, and the settings that the destination had at `version`.
-pub fn settings_at_version(
+pub fn destination_settings_at_version(
     read: &dyn StoreReader,
     key: &DeliveryKey,
     version: u64,

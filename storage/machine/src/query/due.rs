@@ -16,7 +16,7 @@ use pushrail_model::time::Timestamp;
 use crate::keys::{DestinationKey, DueKey, TableKey, TransformResultKey, prefix};
 use crate::ordering;
 use crate::store::{Direction, KeyRange, StoreError, StoreReader, prefix_end};
-use crate::tables::{self, damaged_error, events};
+use crate::tables::{self, corrupt_row_error, events};
 use crate::working_keys;
 
 /// The data that an owner needs to make one attempt.
@@ -88,7 +88,7 @@ pub fn list_after(
 
 /// Returns the newest delivery in `queue` that is due by `until` and has never been attempted. Only the newest `limit`
 /// due deliveries are examined.
-pub fn newest_untried(
+pub fn newest_unattempted_delivery(
     read: &dyn StoreReader,
     queue: QueueKey,
     until: Timestamp,
@@ -116,7 +116,7 @@ pub fn newest_untried(
 
 /// Returns the events of up to `limit` open deliveries in an ordering group, in order. The list starts after the event
 /// `after`, or at the start of the group if `after` is `None`.
-pub fn group_members(
+pub fn ordering_group_members(
     read: &dyn StoreReader,
     queue: QueueKey,
     group: u64,
@@ -166,14 +166,14 @@ pub fn load_for_dispatch(
         tables::get(read, &destination_key)?,
     ) else {
         let detail = "the delivery is scheduled, but its event or its destination is missing";
-        return Err(damaged_error(DeliveryKey::TABLE, &key.encode(), detail));
+        return Err(corrupt_row_error(DeliveryKey::TABLE, &key.encode(), detail));
     };
     let transformed = match &delivery.transformed_by {
         Some(by) => tables::get(read, &TransformResultKey::for_attempt(&key, by))?,
         None => None,
     };
-    let working_key = if event.new.payload.is_sealed() {
-        working_keys::get(read, &key)?
+    let working_key = if event.new.payload.is_encrypted() {
+        working_keys::get_decryption_key(read, &key)?
     } else {
         None
     };

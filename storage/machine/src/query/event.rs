@@ -12,7 +12,7 @@ use crate::query::page::PageBuilder;
 use crate::query::{attempts, delivery};
 use crate::store::{StoreError, StoreReader};
 use crate::tables::retained::EventCursor;
-use crate::tables::{self, damaged_error, events};
+use crate::tables::{self, corrupt_row_error, events};
 
 /// The maximum total bytes of transform results that `explain` returns. The limit is large enough for the largest
 /// possible result, and small enough for the whole response to fit into a gRPC message.
@@ -70,7 +70,7 @@ pub fn may_have_expired(read: &dyn StoreReader, tenant: TenantNo, id: EventId) -
 
 /// Returns a tenant's event with its deliveries and their newest attempts. It reads about `attempts_max` attempts in
 /// total, and at least one per delivery.
-pub fn explain(
+pub fn load_with_delivery_history(
     read: &dyn StoreReader,
     tenant: TenantNo,
     id: EventId,
@@ -92,7 +92,7 @@ pub fn explain(
         let (Some(delivery), Some(destination)) =
             (tables::get(read, &key)?, tables::get(read, &destination_key)?)
         else {
-            return Err(damaged_error(
+            return Err(corrupt_row_error(
                 DeliveryKey::TABLE,
                 &key.encode(),
                 "an event lists this delivery, but the delivery's row is missing",
@@ -104,7 +104,7 @@ pub fn explain(
             key,
             destination,
             attempts,
-            blocked_by: blocking_event(read, &key, &delivery)?,
+            blocked_by: blocking_ordering_group_head(read, &key, &delivery)?,
             delivery,
         });
     }
@@ -137,7 +137,7 @@ fn attach_transform_results(
 }
 
 /// Returns the event at the head of the delivery's ordering group, if the delivery is waiting.
-fn blocking_event(
+fn blocking_ordering_group_head(
     read: &dyn StoreReader,
     key: &DeliveryKey,
     delivery: &Delivery,
@@ -149,7 +149,7 @@ fn blocking_event(
     if !waits {
         return Ok(None);
     }
-    let first = ordering::current_head(read, key, group)?;
+    let first = ordering::head_event_seq(read, key, group)?;
     Ok(first.map(|seq| EventId {
         partition: key.partition,
         seq,

@@ -15,7 +15,7 @@ use crate::codec::decode_event_type;
 use crate::keys::{EventKey, EventTypeKey, TableKey, TypeDocumentsKey, prefix};
 use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::event_types::{DOCUMENTS_TAG, TYPES_TAG};
-use crate::tables::{self, continue_if, unreadable_error};
+use crate::tables::{self, continue_if, undecodable_row_error};
 
 /// Returns the registered type with this name.
 pub fn find(read: &dyn StoreReader, name: &EventType) -> Result<Option<RegisteredType>, StoreError> {
@@ -29,7 +29,7 @@ pub fn list_all(read: &dyn StoreReader) -> Result<BTreeMap<EventType, Registered
 }
 
 /// Returns the schema and the example of a type. Both are empty if the type is not registered.
-pub fn documents(read: &dyn StoreReader, name: &EventType) -> Result<TypeDocuments, StoreError> {
+pub fn schema_and_example(read: &dyn StoreReader, name: &EventType) -> Result<TypeDocuments, StoreError> {
     // Use a scan to bypass the store's row cache. Otherwise, large schemas would evict the rows that publishing needs.
     let range = KeyRange {
         start: TypeDocumentsKey { name: name.clone() }.encode(),
@@ -41,13 +41,18 @@ pub fn documents(read: &dyn StoreReader, name: &EventType) -> Result<TypeDocumen
 }
 
 /// Returns the types of a tenant's newest events. Payloads are neither copied nor decompressed.
-pub fn recent_types(read: &dyn StoreReader, tenant: &Tenant) -> Result<BTreeSet<EventType>, StoreError> {
+pub fn recently_published_types(
+    read: &dyn StoreReader,
+    tenant: &Tenant,
+) -> Result<BTreeSet<EventType>, StoreError> {
     let range = KeyRange::prefix(&prefix(&[&Partition::for_tenant(&tenant.id), &tenant.number])).descending();
     let mut types = BTreeSet::new();
     let mut events = 0;
     let mut bytes = 0;
     read.scan(EventKey::TABLE, range, &mut |key, row| {
-        types.insert(decode_event_type(row).map_err(|error| unreadable_error(EventKey::TABLE, key, &error))?);
+        types.insert(
+            decode_event_type(row).map_err(|error| undecodable_row_error(EventKey::TABLE, key, &error))?,
+        );
         events += 1;
         bytes += row.len();
         Ok(continue_if(
@@ -58,7 +63,7 @@ pub fn recent_types(read: &dyn StoreReader, tenant: &Tenant) -> Result<BTreeSet<
 }
 
 /// Returns the hash by which a schema or an example is compared and recorded. An empty document has an empty hash.
-pub(crate) fn hash(document: &str) -> String {
+pub(crate) fn document_hash(document: &str) -> String {
     match document {
         "" => String::new(),
         _ => to_hex(&Sha256::digest(document)),

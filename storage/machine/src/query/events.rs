@@ -153,7 +153,7 @@ enum MatchResult<T> {
     PageFull,
 }
 
-/// Lists a tenant's events. `from` is the previous page's `next`, or a cursor from [`EventsEnd::cursor`]. `to_row`
+/// Lists a tenant's events. `from` is the previous page's `next`, or a cursor from [`EventsEndPosition::cursor_for_later_events`]. `to_row`
 /// converts each event to a row of the page. If `to_row` returns `None`, the page ends before that event.
 pub fn list<T>(
     read: &dyn StoreReader,
@@ -225,7 +225,7 @@ fn scan<T>(
                 return Ok(builder.stop_scan());
             }
         };
-        builder.record_sized_row(key.to_vec(), value.len(), row);
+        builder.record_examined_row_with_size(key.to_vec(), value.len(), row);
         Ok(continue_if(true))
     })?;
     Ok(ended)
@@ -280,12 +280,12 @@ pub fn cursor_time(
 /// Marks the end of a tenant's events in one view of the state. It is used to build a cursor that lists only later
 /// events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EventsEnd {
+pub struct EventsEndPosition {
     tenant_key: (Partition, TenantNo),
     id_offset: u64,
 }
 
-impl EventsEnd {
+impl EventsEndPosition {
     /// Captures where the tenant's events end in the view `read`.
     pub fn from_view(read: &dyn StoreReader, tenant_key: (Partition, TenantNo)) -> Result<Self, StoreError> {
         let format = tables::get(read, &FormatKey {})?;
@@ -298,7 +298,7 @@ impl EventsEnd {
     /// Returns a cursor that sorts after all events in the view, and before all future events. `applied` is the last
     /// log index that the view includes. Future events sort later because an event id is the log index plus an offset,
     /// and neither ever decreases.
-    pub fn cursor(self, applied: LogIndex) -> Vec<u8> {
+    pub fn cursor_for_later_events(self, applied: LogIndex) -> Vec<u8> {
         let last = EventSeq {
             index: applied.0.saturating_add(self.id_offset),
             position: u32::MAX,

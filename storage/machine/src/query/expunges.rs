@@ -12,7 +12,7 @@ pub use crate::tables::expunges::ExpungeProgress;
 /// Returns the latest payload erasure of each tenant that has this id, or had it before being removed.
 pub fn list_for_tenant(read: &dyn StoreReader, id: &TenantId) -> Result<Vec<ExpungeProgress>, StoreError> {
     let mut found = Vec::new();
-    for key in erasure_keys(read, id)? {
+    for key in erasure_row_keys(read, id)? {
         found.extend(tables::get(read, &key)?);
     }
     Ok(found)
@@ -43,7 +43,7 @@ pub fn next_step(read: &dyn StoreReader) -> Result<Option<AdvanceExpunge>, Store
 
 /// Returns the erasure key of each tenant that has or had this id. Removed tenants are included, because their events
 /// remain stored until they expire.
-pub(crate) fn erasure_keys(read: &dyn StoreReader, id: &TenantId) -> Result<Vec<ExpungeKey>, StoreError> {
+pub(crate) fn erasure_row_keys(read: &dyn StoreReader, id: &TenantId) -> Result<Vec<ExpungeKey>, StoreError> {
     let mut keys = Vec::new();
     let range = KeyRange::prefix(&prefix(&[&Partition::for_tenant(id)]));
     tables::scan(read, range, |key: TenantKey, tenant| {

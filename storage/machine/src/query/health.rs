@@ -19,7 +19,7 @@ use crate::tables;
 const MINUTE: Span = Span::from_secs(60);
 
 /// Identifies a destination's counters.
-type CounterKey = (Partition, TenantNo, DestinationNo);
+type DestinationCounterKey = (Partition, TenantNo, DestinationNo);
 
 /// Returns the inputs for a destination's health at `now`.
 pub fn read_inputs(
@@ -60,7 +60,7 @@ fn read_all_inputs(
             .iter()
             .map(|(partition, tenant, destination)| (*partition, *tenant, destination.number))
     };
-    let counts = read_all_counts(read, keys())?;
+    let counts = read_all_destination_counts(read, keys())?;
     let needed = counts.iter().filter(|(_, counts)| needs_recent(&counts.latest));
     let recent = read_all_recent_counts(read, needed.map(|(counter_key, _)| *counter_key), now)?;
     let inputs = destinations
@@ -79,7 +79,9 @@ fn read_all_inputs(
                 overdue: match destination.state {
                     // Scan the queue only if it has scheduled deliveries. Scanning an empty queue would be slow,
                     // because the scan would pass all the deletion markers (tombstones) of its former rows.
-                    DestinationState::Active if counts.scheduled > 0 => overdue_time(read, queue, now)?,
+                    DestinationState::Active if counts.scheduled > 0 => {
+                        queue_head_overdue_by(read, queue, now)?
+                    }
                     DestinationState::Active
                     | DestinationState::Paused
                     | DestinationState::Disabled { .. }
@@ -95,7 +97,7 @@ fn read_all_inputs(
 }
 
 /// Returns a destination's attempt counters for the last 15 minutes.
-pub fn recent_counts(
+pub fn recent_attempt_counts(
     read: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
     destination: DestinationNo,
@@ -105,10 +107,10 @@ pub fn recent_counts(
     Ok(recent.into_values().next().unwrap_or_default())
 }
 
-fn read_all_counts(
+fn read_all_destination_counts(
     read: &dyn StoreReader,
-    keys: impl Iterator<Item = CounterKey>,
-) -> Result<BTreeMap<CounterKey, DestinationCounts>, StoreError> {
+    keys: impl Iterator<Item = DestinationCounterKey>,
+) -> Result<BTreeMap<DestinationCounterKey, DestinationCounts>, StoreError> {
     let ranges =
         keys.map(|(partition, tenant, number)| KeyRange::prefix(&prefix(&[&partition, &tenant, &number])));
     let mut found = BTreeMap::new();
@@ -122,9 +124,9 @@ fn read_all_counts(
 /// skips an hour's older minutes with a seek, because reading them would otherwise take most of the time.
 fn read_all_recent_counts(
     read: &dyn StoreReader,
-    keys: impl Iterator<Item = CounterKey>,
+    keys: impl Iterator<Item = DestinationCounterKey>,
     now: Timestamp,
-) -> Result<BTreeMap<CounterKey, AttemptCounters>, StoreError> {
+) -> Result<BTreeMap<DestinationCounterKey, AttemptCounters>, StoreError> {
     let since = now.minus(HEALTH_WINDOW);
     let until = now.plus(MINUTE);
     let ranges = keys.flat_map(|(partition, tenant, number)| {
@@ -136,7 +138,7 @@ fn read_all_recent_counts(
             range
         })
     });
-    let mut found = BTreeMap::<CounterKey, AttemptCounters>::new();
+    let mut found = BTreeMap::<DestinationCounterKey, AttemptCounters>::new();
     tables::scan_ranges(read, &sort_ranges(ranges), |key: MinuteCountsKey, counted| {
         if key.start_time() < until {
             let sum = found
@@ -156,7 +158,11 @@ fn sort_ranges(ranges: impl Iterator<Item = KeyRange>) -> Vec<KeyRange> {
 }
 
 /// Returns how long the first delivery in a queue has been due.
-fn overdue_time(read: &dyn StoreReader, queue: QueueKey, now: Timestamp) -> Result<Span, StoreError> {
+fn queue_head_overdue_by(
+    read: &dyn StoreReader,
+    queue: QueueKey,
+    now: Timestamp,
+) -> Result<Span, StoreError> {
     let mut first = None;
     let queue_prefix = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);
     tables::scan_keys(read, KeyRange::prefix(&queue_prefix), |key: DueKey| {

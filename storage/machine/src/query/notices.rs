@@ -101,8 +101,12 @@ impl NoticeCandidates {
 
     /// Adds all destinations that had attempts at or after `since`. This reads all per-minute counters from the hour of
     /// `since` on.
-    pub fn add_all(&mut self, read: &dyn StoreReader, since: Timestamp) -> Result<(), StoreError> {
-        stats::scan_minutes(read, StatsScope::default(), since, Timestamp::MAX, |minute| {
+    pub fn add_all_with_attempts_since(
+        &mut self,
+        read: &dyn StoreReader,
+        since: Timestamp,
+    ) -> Result<(), StoreError> {
+        stats::scan_minute_counters(read, StatsScope::default(), since, Timestamp::MAX, |minute| {
             let destination_ref = (minute.partition, minute.tenant, minute.destination);
             self.health.insert(destination_ref, since);
             if minute.counts.dead > 0 {
@@ -146,7 +150,7 @@ pub fn find(
 
 /// Returns up to `limit` notices for client certificates that expire soon. A notice is returned until
 /// [`crate::command::RecordCertificateWarning`] records that it was published.
-pub fn expiring_certificates(
+pub fn certificate_expiry_notices(
     read: &dyn StoreReader,
     now: Timestamp,
     limit: usize,

@@ -69,12 +69,12 @@ impl<'b, T> PageBuilder<'b, T> {
     }
 
     /// Records that the row at `key` was examined, and adds `row` to the page if it is `Some`.
-    pub(crate) fn record_row(&mut self, key: Vec<u8>, row: Option<T>) {
-        self.record_sized_row(key, 0, row);
+    pub(crate) fn record_examined_row(&mut self, key: Vec<u8>, row: Option<T>) {
+        self.record_examined_row_with_size(key, 0, row);
     }
 
-    /// Like `record_row`, but also deducts the cost of reading a value of `bytes` bytes from the read budget.
-    pub(crate) fn record_sized_row(&mut self, key: Vec<u8>, bytes: usize, row: Option<T>) {
+    /// Like `record_examined_row`, but also deducts the cost of reading a value of `bytes` bytes from the read budget.
+    pub(crate) fn record_examined_row_with_size(&mut self, key: Vec<u8>, bytes: usize, row: Option<T>) {
         self.charge_read(bytes);
         self.last = Some(key);
         self.rows.extend(row);

@@ -20,7 +20,7 @@ pub fn recent_usage(read: &dyn StoreReader, tenant: &Tenant) -> Result<QuotaUse,
 }
 
 /// Counts the tenant's scheduled deliveries, except at disabled destinations. It reads up to two rows per destination.
-pub fn count_scheduled(read: &dyn StoreReader, tenant: &Tenant) -> Result<u64, StoreError> {
+pub fn count_scheduled_deliveries(read: &dyn StoreReader, tenant: &Tenant) -> Result<u64, StoreError> {
     let range = KeyRange::prefix(&prefix(&[&Partition::for_tenant(&tenant.id), &tenant.number]));
     let rows = tables::read_rows::<DestinationCountsKey>(read, range, usize::MAX)?;
     let mut waiting = 0;

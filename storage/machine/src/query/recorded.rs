@@ -13,7 +13,7 @@ use crate::keys::{AttemptsByRecordKey, FormatKey, RecordOrderKey, TableKey, pref
 use crate::query::attempts::{self, AttemptFilter};
 use crate::query::page::{Page, PageBudget, PageBuilder};
 use crate::store::{Direction, KeyRange, StoreError, StoreReader};
-use crate::tables::cluster::clock;
+use crate::tables::cluster::cluster_time;
 use crate::tables::recorded::RecordOrderStart;
 use crate::tables::{self, continue_if};
 
@@ -30,9 +30,9 @@ const RECORDING_DELAY_MAX: Span = Span::DAY;
 /// later than its recording time, so a search by start time ends this long after the requested range.
 const CLOCK_SKEW_MAX: Span = Span::from_secs(60);
 
-/// Lists attempts in recording order. `from` is the previous page's `next`, or an [`AttemptsEnd::cursor`]. The filter's
+/// Lists attempts in recording order. `from` is the previous page's `next`, or an [`AttemptsEndPosition::cursor_for_later_attempts`]. The filter's
 /// time range applies to the recording time.
-pub fn list(
+pub fn list_attempts_in_recording_order(
     read: &dyn StoreReader,
     tenant_key: (Partition, TenantNo),
     filter: &AttemptFilter,
@@ -42,36 +42,38 @@ pub fn list(
     let indexed_from = tables::get(read, &RecordOrderKey {})?;
     let indexed_from = indexed_from.map_or(Timestamp::MAX, |RecordOrderStart(indexed_from)| indexed_from);
     match from.and_then(<[u8]>::split_first) {
-        Some((&INDEXED_TAG, position)) => list_indexed(read, tenant_key, filter, position, budget),
-        None if filter.since >= indexed_from => list_indexed(read, tenant_key, filter, &[], budget),
-        Some((_, position)) => list_unindexed(read, tenant_key, filter, indexed_from, Some(position), budget),
-        None => list_unindexed(read, tenant_key, filter, indexed_from, None, budget),
+        Some((&INDEXED_TAG, position)) => list_indexed_attempts(read, tenant_key, filter, position, budget),
+        None if filter.since >= indexed_from => list_indexed_attempts(read, tenant_key, filter, &[], budget),
+        Some((_, position)) => {
+            list_attempts_predating_index(read, tenant_key, filter, indexed_from, Some(position), budget)
+        }
+        None => list_attempts_predating_index(read, tenant_key, filter, indexed_from, None, budget),
     }
 }
 
 /// Marks the end of a tenant's attempts in one view of the state. It is used to build a cursor that lists only attempts
 /// that are recorded later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AttemptsEnd {
+pub struct AttemptsEndPosition {
     tenant_key: (Partition, TenantNo),
     now: Timestamp,
     id_offset: u64,
 }
 
-impl AttemptsEnd {
+impl AttemptsEndPosition {
     /// Captures where the tenant's attempts end in the view `read`.
     pub fn from_view(read: &dyn StoreReader, tenant_key: (Partition, TenantNo)) -> Result<Self, StoreError> {
         let format = tables::get(read, &FormatKey {})?;
         Ok(Self {
             tenant_key,
-            now: clock(read)?,
+            now: cluster_time(read)?,
             id_offset: format.map_or(0, |format| format.id_offset),
         })
     }
 
     /// Returns a cursor that sorts after all attempts in the view, and before all attempts that are recorded later.
     /// `applied` is the last log index that the view includes.
-    pub fn cursor(self, applied: LogIndex) -> Vec<u8> {
+    pub fn cursor_for_later_attempts(self, applied: LogIndex) -> Vec<u8> {
         let key = AttemptsByRecordKey {
             day: self.now.day(),
             partition: self.tenant_key.0,
@@ -90,7 +92,7 @@ fn attempt_position(row: &AttemptsByRecordKey, number: u32) -> Vec<u8> {
 
 /// Lists the attempts that were recorded before the recording-order index was introduced. This set never grows, so it
 /// is safe to list by start time.
-fn list_unindexed(
+fn list_attempts_predating_index(
     read: &dyn StoreReader,
     tenant_key: (Partition, TenantNo),
     filter: &AttemptFilter,
@@ -114,7 +116,7 @@ fn list_unindexed(
     Ok(page)
 }
 
-fn list_indexed(
+fn list_indexed_attempts(
     read: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
     filter: &AttemptFilter,
@@ -129,7 +131,7 @@ fn list_indexed(
         until: Timestamp::MAX,
         ..filter.clone()
     };
-    let mut day = first_day(read, from, filter)?;
+    let mut day = first_day_with_attempts(read, from, filter)?;
     while let Some(current_day) = day {
         if builder.is_exhausted() {
             builder.mark_truncated();
@@ -172,14 +174,14 @@ fn list_indexed(
                     }
                     Some(_) | None => None,
                 };
-                builder.record_row([&[INDEXED_TAG], position.as_slice()].concat(), record);
+                builder.record_examined_row([&[INDEXED_TAG], position.as_slice()].concat(), record);
             }
             Ok(continue_if(true))
         })?;
         if ended {
             break;
         }
-        day = next_day(read, current_day.saturating_add(1), filter)?;
+        day = next_day_with_attempts(read, current_day.saturating_add(1), filter)?;
         if let Some(next) = day {
             builder.set_cursor([&[INDEXED_TAG], next.to_be_bytes().as_slice()].concat());
         }
@@ -189,9 +191,13 @@ fn list_indexed(
 
 /// Returns the first day that has attempts. The search starts at the cursor's day or at the first day of the filter's
 /// range, whichever is later.
-fn first_day(read: &dyn StoreReader, from: &[u8], filter: &AttemptFilter) -> Result<Option<u32>, StoreError> {
+fn first_day_with_attempts(
+    read: &dyn StoreReader,
+    from: &[u8],
+    filter: &AttemptFilter,
+) -> Result<Option<u32>, StoreError> {
     let cursor_day = from.first_chunk().map(|day| u32::from_be_bytes(*day));
-    next_day(
+    next_day_with_attempts(
         read,
         cursor_day.unwrap_or_default().max(filter.since.day()),
         filter,
@@ -199,7 +205,11 @@ fn first_day(read: &dyn StoreReader, from: &[u8], filter: &AttemptFilter) -> Res
 }
 
 /// Returns the first day from `day` on for which any tenant has attempts.
-fn next_day(read: &dyn StoreReader, day: u32, filter: &AttemptFilter) -> Result<Option<u32>, StoreError> {
+fn next_day_with_attempts(
+    read: &dyn StoreReader,
+    day: u32,
+    filter: &AttemptFilter,
+) -> Result<Option<u32>, StoreError> {
     let range = KeyRange {
         start: prefix(&[&day]),
         ..KeyRange::prefix(&[])

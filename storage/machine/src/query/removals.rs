@@ -28,7 +28,9 @@ pub fn next_tenant_step(read: &dyn StoreReader) -> Result<Option<AdvanceTenantRe
     let all = KeyRange::prefix(&[TENANT_REMOVALS_TAG]);
     for (key, removal) in tables::read_rows::<TenantRemovalKey>(read, all, usize::MAX)? {
         let tenant = config::tenant_by_number(read, key.partition, key.tenant)?;
-        if tenant.is_some_and(|tenant| removal.has_objects_left(&tenant)) || !is_waiting(read, &key)? {
+        if tenant.is_some_and(|tenant| removal.has_objects_left(&tenant))
+            || !is_tenant_removal_blocked(read, &key)?
+        {
             return Ok(Some(AdvanceTenantRemoval {
                 partition: key.partition,
                 tenant: key.tenant,
@@ -40,7 +42,10 @@ pub fn next_tenant_step(read: &dyn StoreReader) -> Result<Option<AdvanceTenantRe
 
 /// Whether a tenant's removal must wait, because its deliveries are still being cancelled or its payloads are still
 /// being erased.
-pub(crate) fn is_waiting(read: &dyn StoreReader, key: &TenantRemovalKey) -> Result<bool, StoreError> {
+pub(crate) fn is_tenant_removal_blocked(
+    read: &dyn StoreReader,
+    key: &TenantRemovalKey,
+) -> Result<bool, StoreError> {
     let own = KeyRange::prefix(&prefix(&[&key.partition, &key.tenant]));
     let erasure = ExpungeKey {
         partition: key.partition,

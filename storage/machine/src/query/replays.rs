@@ -11,7 +11,10 @@ use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::command::{SkippedRange, delivery_range, is_included, is_selected, was_waiting_before};
+use crate::command::{
+    SkippedRange, delivery_key_range, replay_includes_destination, replay_selects_delivery,
+    was_awaiting_retry_before,
+};
 use crate::keys::{DestinationKey, DueKey, TableKey, prefix};
 use crate::query::events::first_event_since;
 use crate::query::page::{PageBudget, PageBuilder, successor_key};
@@ -35,7 +38,7 @@ pub struct ReplaySelection {
 
 /// The number of deliveries in each state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct StateCounts {
+pub struct DeliveryCountsByState {
     /// Deliveries that are waiting for their next attempt.
     pub scheduled: u64,
     /// Deliveries that succeeded.
@@ -50,7 +53,7 @@ pub struct StateCounts {
     pub to_replay: u64,
 }
 
-impl StateCounts {
+impl DeliveryCountsByState {
     fn add(&mut self, delivery: &Delivery, window: &JobWindow) {
         match delivery.state {
             DeliveryState::Scheduled { .. } => self.scheduled += 1,
@@ -60,7 +63,7 @@ impl StateCounts {
             DeliveryState::Discarded { .. } => self.discarded += 1,
             DeliveryState::Cancelled { .. } => {}
         }
-        self.to_replay += u64::from(is_selected(window, delivery));
+        self.to_replay += u64::from(replay_selects_delivery(window, delivery));
     }
 }
 
@@ -70,7 +73,7 @@ pub struct IntervalCounts {
     /// The start of the interval. It ends at the start of the next one, or at the end of the range.
     pub start: Timestamp,
     /// The interval's deliveries by state.
-    pub counts: StateCounts,
+    pub counts: DeliveryCountsByState,
 }
 
 /// The result of counting deliveries.
@@ -134,7 +137,7 @@ pub fn count_deliveries(
         counter.starts.push(first_seq_since(read, tenant_key, start)?);
         counter.parts.push(IntervalCounts {
             start,
-            counts: StateCounts::default(),
+            counts: DeliveryCountsByState::default(),
         });
     }
     let (partition, tenant) = tenant_key;
@@ -156,7 +159,7 @@ pub fn count_deliveries(
                 read,
                 range,
                 |destination_key: DestinationKey, row: Destination| {
-                    if is_included(&row) {
+                    if replay_includes_destination(&row) {
                         counter.count_destination(&destination_key)
                     } else {
                         Ok(continue_if(true))
@@ -197,7 +200,7 @@ struct DeliveryCounter<'r> {
 
 impl DeliveryCounter<'_> {
     fn count_destination(&mut self, destination_key: &DestinationKey) -> Result<ControlFlow<()>, StoreError> {
-        let mut range = delivery_range(destination_key, &self.window);
+        let mut range = delivery_key_range(destination_key, &self.window);
         if let Some(from) = &self.from {
             range.start = range.start.max(successor_key(&from.encode()));
         }
@@ -250,12 +253,12 @@ pub fn find_skipped_range(
         destination,
         seq: job.cursor.seq,
     };
-    let mut range = delivery_range(&destination_key, &window);
+    let mut range = delivery_key_range(&destination_key, &window);
     range.start = range.start.max(successor_key(&cursor_key.encode()));
     let mut to = job.cursor;
     let mut scanned = 0;
     tables::scan(read, range, |key: DeliveryKey, row: Delivery| {
-        if scanned >= reads || is_selected(&window, &row) {
+        if scanned >= reads || replay_selects_delivery(&window, &row) {
             return Ok(continue_if(false));
         }
         scanned += 1;
@@ -268,7 +271,7 @@ pub fn find_skipped_range(
 
 /// Counts a destination's deliveries that are waiting for a retry. Returns `None` if counting would read more than
 /// `reads` deliveries.
-pub fn count_waiting(
+pub fn count_awaiting_retry(
     read: &dyn StoreReader,
     queue: QueueKey,
     now: Timestamp,
@@ -298,7 +301,8 @@ pub fn count_waiting(
             seq: row.seq,
         };
         let delivery = tables::get(read, &delivery)?;
-        found += u64::from(delivery.is_some_and(|delivery| was_waiting_before(&delivery, Timestamp::MAX)));
+        found +=
+            u64::from(delivery.is_some_and(|delivery| was_awaiting_retry_before(&delivery, Timestamp::MAX)));
         Ok(continue_if(true))
     })?;
     Ok((scanned <= reads).then_some(found))

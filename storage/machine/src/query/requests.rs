@@ -15,7 +15,7 @@ pub use crate::requests::{RequestIdentity, RequestOperation, RequestTarget};
 /// A request that was already applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AppliedRequest {
-    /// The hash of the request's content; see [`creation_hash`] and [`rotation_hash`].
+    /// The hash of the request's content; see [`create_destination_request_hash`] and [`rotate_credential_request_hash`].
     pub content_hash: u128,
     /// Whether the tenant, destination or route that the request applied to still exists.
     pub object_exists: bool,
@@ -26,7 +26,7 @@ pub fn find_applied(
     read: &dyn StoreReader,
     request: &RequestIdentity<'_>,
 ) -> Result<Option<AppliedRequest>, StoreError> {
-    let Some(known) = requests::find_stored(read, request)? else {
+    let Some(known) = requests::find_stored_result(read, request)? else {
         return Ok(None);
     };
     Ok(Some(AppliedRequest {
@@ -37,7 +37,7 @@ pub fn find_applied(
 
 /// Returns the hash that a repeated request to create a destination must match. The hash excludes the credential,
 /// because a node may generate a new credential for each repeat.
-pub fn creation_hash(command: &PutDestination) -> u128 {
+pub fn create_destination_request_hash(command: &PutDestination) -> u128 {
     requests::content_hash(&PutDestination {
         spec: DestinationSpec {
             credential: Bytes::new(),
@@ -52,6 +52,6 @@ pub fn creation_hash(command: &PutDestination) -> u128 {
 
 /// Returns the hash that a repeated request to rotate a credential must match. The hash excludes the credential,
 /// because a node may generate a new credential for each repeat.
-pub fn rotation_hash(overlap: Span) -> u128 {
+pub fn rotate_credential_request_hash(overlap: Span) -> u128 {
     u128::from(overlap.0)
 }

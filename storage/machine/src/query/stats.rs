@@ -37,7 +37,7 @@ pub struct MinuteStats {
 
 /// Calls `visitor` with the counters of each destination and minute, from the minute that contains `since` up to
 /// `until`. The hours are visited in order.
-pub fn scan_minutes(
+pub fn scan_minute_counters(
     read: &dyn StoreReader,
     scope: StatsScope,
     since: Timestamp,

@@ -9,7 +9,7 @@ use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
 
 /// Returns up to `limit` keys of all tenants, starting after `after`.
-pub fn list(
+pub fn list_decryption_keys(
     read: &dyn StoreReader,
     after: Option<&SealedKey>,
     limit: usize,

@@ -34,7 +34,7 @@ pub(crate) fn warning_key(
 
 /// Sets when a destination's certificate expires, and schedules the warning. The caller must write the destination's
 /// row. If the expiry is unchanged, as when a rotation keeps the certificate, no second warning is scheduled.
-pub(crate) fn set_expiry(
+pub(crate) fn set_expiry_and_schedule_warning(
     txn: &mut Txn<'_>,
     (partition, tenant): (Partition, TenantNo),
     destination: &mut Destination,
@@ -49,7 +49,7 @@ pub(crate) fn set_expiry(
         tables::delete(txn, &warning_key(destination_ref, before));
     }
     if let Some(expires) = expires {
-        tables::put_marker(txn, &warning_key(destination_ref, expires));
+        tables::put_empty_row(txn, &warning_key(destination_ref, expires));
     }
 }
 

@@ -124,7 +124,10 @@ impl RowKey for NextTenantKey {
 }
 
 /// Returns the initial values for the next tenant of `partition`.
-pub(crate) fn next_tenant(read: &dyn StoreReader, partition: Partition) -> Result<NextTenant, StoreError> {
+pub(crate) fn next_tenant_initial_values(
+    read: &dyn StoreReader,
+    partition: Partition,
+) -> Result<NextTenant, StoreError> {
     let next = get(read, &NextTenantKey { partition })?;
     Ok(next.unwrap_or(NextTenant {
         number: TenantNo(1),
@@ -133,6 +136,6 @@ pub(crate) fn next_tenant(read: &dyn StoreReader, partition: Partition) -> Resul
 }
 
 /// Returns the cluster time, which is zero before the first entry.
-pub(crate) fn clock(read: &dyn StoreReader) -> Result<Timestamp, StoreError> {
+pub(crate) fn cluster_time(read: &dyn StoreReader) -> Result<Timestamp, StoreError> {
     Ok(get(read, &ClockKey {})?.map_or(Timestamp::ZERO, |ClockRow(now)| now))
 }

@@ -10,7 +10,7 @@ use pushrail_model::time::Timestamp;
 use crate::codec::{decode_event, encode_event};
 use crate::keys::{EventKey, TableKey};
 use crate::store::{StoreError, StoreReader};
-use crate::tables::{transformed, unreadable_error};
+use crate::tables::{transformed, undecodable_row_error};
 use crate::txn::Txn;
 
 /// Stores an event.
@@ -31,7 +31,7 @@ pub(crate) fn get(
     };
     decode_event(id, value)
         .map(Some)
-        .map_err(|error| unreadable_error(EventKey::TABLE, &key, &error))
+        .map_err(|error| undecodable_row_error(EventKey::TABLE, &key, &error))
 }
 
 /// Deletes an event's payload, transform results and filter errors, and records when they were deleted. The event's
@@ -46,7 +46,7 @@ pub(crate) fn strip_payload(
         event.new.payload.bytes = Bytes::new();
         event.new.payload.encoding = Encoding::Identity;
         event.new.filter_errors.clear();
-        transformed::delete(txn, (id.partition, tenant), id.seq..=id.seq, |_| true)?;
+        transformed::delete_transform_results(txn, (id.partition, tenant), id.seq..=id.seq, |_| true)?;
         let key = EventKey::from_id(tenant, id);
         let row = encode_event(&event.new, event.accepted, event.stripped.or(Some(now)));
         txn.put(EventKey::TABLE, key.encode(), row);
@@ -61,5 +61,5 @@ pub(crate) fn decode_row(key: &EventKey, value: &[u8]) -> Result<Event, StoreErr
         seq: key.seq,
     };
     decode_event(id, Bytes::copy_from_slice(value))
-        .map_err(|error| unreadable_error(EventKey::TABLE, &key.encode(), &error))
+        .map_err(|error| undecodable_row_error(EventKey::TABLE, &key.encode(), &error))
 }

@@ -27,7 +27,7 @@ impl RowKey for IssuerKey {
 }
 
 /// Stores the next version of the issuer, and records the change in the change log. Returns the request's result.
-pub(crate) fn store_and_record(
+pub(crate) fn store_and_record_change(
     context: &mut ApplyContext<'_, '_>,
     action: Action,
     (actor, request_id): (Option<&Actor>, &str),
@@ -38,11 +38,11 @@ pub(crate) fn store_and_record(
     tables::put(context.txn, &IssuerKey {}, &after);
     let details = ChangeDetails {
         version: after.version,
-        before: Some(snapshot(before, context.now)),
-        after: Some(snapshot(&after, context.now)),
-        ..ChangeDetails::new(&TenantId::none(), "", action)
+        before: Some(change_log_snapshot(before, context.now)),
+        after: Some(change_log_snapshot(&after, context.now)),
+        ..ChangeDetails::new(&TenantId::cluster_scope(), "", action)
     };
-    changes::record(context, actor, request_id, details);
+    changes::record_change(context, actor, request_id, details);
     RequestResult {
         tenant: TenantNo(0),
         object: 0,
@@ -50,7 +50,7 @@ pub(crate) fn store_and_record(
     }
 }
 
-fn snapshot(issuer: &Issuer, now: Timestamp) -> ObjectState {
+fn change_log_snapshot(issuer: &Issuer, now: Timestamp) -> ObjectState {
     ObjectState::Issuer {
         url: issuer.url.clone(),
         keys: issuer

@@ -11,7 +11,7 @@ use crate::keys::{
     DestinationKey, DestinationNameKey, RemovedDestinationKey, TableKey, TenantKey, TenantNameKey,
 };
 use crate::store::{StoreError, StoreReader};
-use crate::tables::{RowKey, damaged_error, get};
+use crate::tables::{RowKey, corrupt_row_error, get};
 
 /// The partition and number that a tenant's id maps to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ pub(crate) fn find_tenant(read: &dyn StoreReader, id: &TenantId) -> Result<Optio
     };
     let tenant = get(read, &key)?;
     tenant.map(Some).ok_or_else(|| {
-        damaged_error(
+        corrupt_row_error(
             TenantKey::TABLE,
             &key.encode(),
             "a public id maps to this row, but the row is missing",
@@ -69,7 +69,7 @@ pub(crate) fn tenant_id(
     let key = TenantKey { partition, tenant };
     let row = get(read, &key)?;
     row.map(|tenant| tenant.id).ok_or_else(|| {
-        damaged_error(
+        corrupt_row_error(
             TenantKey::TABLE,
             &key.encode(),
             "this tenant is missing, although another row belongs to it",
@@ -136,7 +136,7 @@ fn load_destination(
         destination,
     };
     get(read, &key)?.ok_or_else(|| {
-        damaged_error(
+        corrupt_row_error(
             DestinationKey::TABLE,
             &key.encode(),
             "this row is missing, although another row refers to it",

@@ -72,7 +72,11 @@ pub(crate) fn get_at_version(
 }
 
 /// Deletes the previous settings of all of a tenant's destinations.
-pub(crate) fn delete(txn: &mut Txn<'_>, partition: Partition, tenant: TenantNo) -> Result<(), StoreError> {
+pub(crate) fn delete_all_for_tenant(
+    txn: &mut Txn<'_>,
+    partition: Partition,
+    tenant: TenantNo,
+) -> Result<(), StoreError> {
     let bound = |destination, version| PreviousSettingsKey {
         partition,
         tenant,

@@ -32,7 +32,7 @@ impl TransformResultKey {
 }
 
 /// Deletes the transform results of each event in the range `events` for which `should_delete` returns true.
-pub(crate) fn delete(
+pub(crate) fn delete_transform_results(
     txn: &mut Txn<'_>,
     (partition, tenant): (Partition, TenantNo),
     events: RangeInclusive<EventSeq>,

@@ -100,7 +100,7 @@ fn denials_count_per_minute_and_expire() {
     };
     record_denied(&mut machine, vec![anonymous.clone()]);
     record_denied(&mut machine, vec![anonymous.clone()]);
-    let found = api_keys::list_denied(&machine.store, machine.time, None, 10).unwrap();
+    let found = api_keys::list_denied_requests(&machine.store, machine.time, None, 10).unwrap();
     assert_eq!((found.len(), found[0].1.denied.count), (1, 6));
 
     machine.time = machine
@@ -109,7 +109,7 @@ fn denials_count_per_minute_and_expire() {
         .plus(Span::from_secs(120));
 
     assert_eq!(
-        api_keys::list_denied(&machine.store, machine.time, None, 10).unwrap(),
+        api_keys::list_denied_requests(&machine.store, machine.time, None, 10).unwrap(),
         []
     );
     assert!(api_keys::has_expired_denials(&machine.store, machine.time).unwrap());

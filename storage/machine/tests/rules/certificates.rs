@@ -6,7 +6,7 @@ use pushrail_machine::command::{
     Command, RecordCertificateWarning, RemoveDestination, RotateCredential, UpdateDestination,
 };
 use pushrail_machine::query::config;
-use pushrail_machine::query::notices::{NoticeDetails, expiring_certificates};
+use pushrail_machine::query::notices::{NoticeDetails, certificate_expiry_notices};
 use pushrail_model::destination::{Destination, DestinationSpec};
 use pushrail_model::format;
 use pushrail_model::ids::{DestinationNo, TenantNo};
@@ -59,7 +59,7 @@ fn destination(machine: &TestMachine, id: &str) -> Destination {
 
 /// Returns the commands that record the warnings that are due at `now`.
 fn due_warnings(machine: &TestMachine, now: Timestamp) -> Vec<Command> {
-    let notices = expiring_certificates(&machine.store, now, 10).unwrap();
+    let notices = certificate_expiry_notices(&machine.store, now, 10).unwrap();
     let recorded = notices.into_iter().map(|notice| {
         let NoticeDetails::CertificateExpiring {
             destination_ref,
@@ -89,7 +89,7 @@ fn warning_is_due_14_days_before_expiry() {
     }
 
     let early = CountingStore(&machine.store, Cell::new(0));
-    let notices = expiring_certificates(&early, day_timestamp(16), 10).unwrap();
+    let notices = certificate_expiry_notices(&early, day_timestamp(16), 10).unwrap();
 
     assert_eq!((notices, early.1.get()), (Vec::new(), 0));
     assert_eq!(
@@ -152,6 +152,6 @@ fn removal_cancels_certificate_warning() {
     }));
 
     let counting = CountingStore(&machine.store, Cell::new(0));
-    expiring_certificates(&counting, day_timestamp(0), 10).unwrap();
+    certificate_expiry_notices(&counting, day_timestamp(0), 10).unwrap();
     assert_eq!(counting.1.get(), 0);
 }

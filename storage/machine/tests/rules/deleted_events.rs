@@ -189,7 +189,7 @@ fn lookup_falls_back_to_removed_destination() {
         let acme = config::tenant(&machine.store, &"acme".parse().unwrap())
             .unwrap()
             .unwrap();
-        let found = config::last_destination(&machine.store, &acme, &name.parse().unwrap());
+        let found = config::current_or_removed_destination(&machine.store, &acme, &name.parse().unwrap());
         found.unwrap().map(|destination| destination.number.0)
     };
     assert_eq!((last(&machine, "hook"), last(&machine, "hood")), (Some(1), None));

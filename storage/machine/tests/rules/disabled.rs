@@ -44,7 +44,7 @@ fn machine_failing_for_days(days: u64) -> (TestMachine, DeliveryKey) {
 }
 
 fn disable(machine: &mut TestMachine) {
-    let found = failing::find_to_disable(&machine.store, machine.time).unwrap();
+    let found = failing::find_destinations_to_disable(&machine.store, machine.time).unwrap();
     assert_eq!(found.len(), 1);
     let command = DisableDestination {
         partition: found[0].partition,
@@ -65,7 +65,10 @@ fn disables_destination_after_days_of_failure() {
     let (four, _) = machine_failing_for_days(4);
     let (mut five, _) = machine_failing_for_days(5);
 
-    assert_eq!(failing::find_to_disable(&four.store, four.time).unwrap(), []);
+    assert_eq!(
+        failing::find_destinations_to_disable(&four.store, four.time).unwrap(),
+        []
+    );
     disable(&mut five);
 
     let state = hook_destination(&five).state;
@@ -73,7 +76,10 @@ fn disables_destination_after_days_of_failure() {
         matches!(&state, DestinationState::Disabled { why: reason } if reason == "nothing arrived"),
         "{state:?}"
     );
-    assert_eq!(quota::count_scheduled(&five.store, &tenant(&five)).unwrap(), 0);
+    assert_eq!(
+        quota::count_scheduled_deliveries(&five.store, &tenant(&five)).unwrap(),
+        0
+    );
 }
 
 #[test]
@@ -90,11 +96,11 @@ fn resume_restarts_disable_timer() {
     record_failure(&mut machine, key);
     machine.time = machine.time.plus(Span::HOUR);
 
-    let found = failing::find_to_disable(&machine.store, machine.time).unwrap();
+    let found = failing::find_destinations_to_disable(&machine.store, machine.time).unwrap();
 
     assert_eq!(found, []);
     assert_eq!(
-        quota::count_scheduled(&machine.store, &tenant(&machine)).unwrap(),
+        quota::count_scheduled_deliveries(&machine.store, &tenant(&machine)).unwrap(),
         1
     );
 }
@@ -106,7 +112,7 @@ fn separate_outages_do_not_disable_destination() {
     record_failure(&mut machine, key);
 
     assert_eq!(
-        failing::find_to_disable(&machine.store, machine.time).unwrap(),
+        failing::find_destinations_to_disable(&machine.store, machine.time).unwrap(),
         []
     );
 }
@@ -119,7 +125,7 @@ fn held_deliveries_dead_letter_after_retention() {
     disable(&mut machine);
     let find_expired = |machine: &TestMachine| {
         let retentions = tenant_retentions(&machine.store).unwrap();
-        held::find_expired(&machine.store, &retentions, machine.time, NodeId(1)).unwrap()
+        held::plan_held_delivery_dead_letters(&machine.store, &retentions, machine.time, NodeId(1)).unwrap()
     };
     machine.time = machine.time.plus(Span(limits::DEAD_LETTER_RETENTION.0 - 1));
     assert_eq!(find_expired(&machine), []);

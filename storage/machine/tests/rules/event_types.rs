@@ -46,7 +46,7 @@ pub(crate) fn remove_command(name: &str, version: u64, request_id: &str) -> Comm
 fn stored_type(machine: &TestMachine, name: &str) -> Option<(u64, String, String)> {
     let name = name.parse().unwrap();
     let version = event_types::find(&machine.store, &name).unwrap()?.version;
-    let documents = event_types::documents(&machine.store, &name).unwrap();
+    let documents = event_types::schema_and_example(&machine.store, &name).unwrap();
     Some((version, documents.schema, documents.example))
 }
 

@@ -39,11 +39,11 @@ fn ids_match_log_index_until_format_upgrade() {
 
     let first = publish(&mut machine);
     assert_eq!(first.seq.index, 2);
-    assert_eq!(query::format(&machine.store).unwrap(), format::FORMAT_V1);
+    assert_eq!(query::data_format(&machine.store).unwrap(), format::FORMAT_V1);
 
     raise_to_v2(&mut machine);
     let second = publish(&mut machine);
-    assert_eq!(query::format(&machine.store).unwrap(), format::FORMAT_V2);
+    assert_eq!(query::data_format(&machine.store).unwrap(), format::FORMAT_V2);
     assert!(second > first);
 
     raise_to_v2(&mut machine);
@@ -91,5 +91,5 @@ fn new_cluster_starts_in_requested_format() {
         format: format::NEWEST,
     }));
 
-    assert_eq!(query::format(&machine.store).unwrap(), format::NEWEST);
+    assert_eq!(query::data_format(&machine.store).unwrap(), format::NEWEST);
 }

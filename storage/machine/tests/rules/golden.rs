@@ -402,7 +402,7 @@ fn table_encoding_is_stable_and_round_trips() {
         read_back.commit(&WriteSet(changes));
         assert_eq!(invariants::check(&read_back), Ok(()));
         assert_eq!(digest(&read_back).unwrap(), digest(&machine.store).unwrap());
-        assert_eq!(query::clock(&read_back).unwrap(), machine.clock());
+        assert_eq!(query::cluster_time(&read_back).unwrap(), machine.clock());
     }
     written.extend(settings::TABLES);
     written.extend(search_index::TABLES);

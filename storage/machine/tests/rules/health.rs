@@ -62,7 +62,7 @@ pub(crate) fn record_attempt(
 
 fn sum_counts_since(machine: &TestMachine, since: Timestamp) -> AttemptCounters {
     let mut sum = AttemptCounters::default();
-    stats::scan_minutes(
+    stats::scan_minute_counters(
         &machine.store,
         stats::StatsScope::default(),
         since,
@@ -142,7 +142,7 @@ fn health_window_always_spans_15_minutes() {
         let key = publish(&mut machine);
         record_attempt(&mut machine, key, Outcome::Delivered, Verdict::Settle);
 
-        let recent = query::health::recent_counts(
+        let recent = query::health::recent_attempt_counts(
             &machine.store,
             (partition, key.tenant),
             key.destination,

@@ -61,7 +61,7 @@ pub(crate) fn assign_subject_command(subject: &str) -> Command {
 /// Returns the ids of the stored keys. The key that signs is marked with a star.
 fn stored_key_ids(machine: &TestMachine) -> String {
     let issuer = query::issuer(&machine.store).unwrap();
-    let signing = issuer.signing_key(query::clock(&machine.store).unwrap());
+    let signing = issuer.signing_key(query::cluster_time(&machine.store).unwrap());
     let mark = |key: &SigningKey| format!("{}{}", key.id, if Some(key) == signing { "*" } else { "" });
     issuer.keys.iter().map(mark).collect::<Vec<_>>().join(" ")
 }
@@ -104,7 +104,7 @@ fn rotation_replaces_unused_key_and_expires_old() {
     machine.run(rotate_command("c", Some(Span::HOUR), ""));
     let mut stages = vec![stored_key_ids(&machine)];
     for wait in [Span::HOUR, RETIRED_FOR] {
-        machine.time = query::clock(&machine.store).unwrap().plus(wait);
+        machine.time = query::cluster_time(&machine.store).unwrap().plus(wait);
         machine.run(rewrap_command(&[]));
         stages.push(stored_key_ids(&machine));
     }

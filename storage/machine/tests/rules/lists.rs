@@ -48,7 +48,9 @@ pub(crate) fn publish(machine: &mut TestMachine, tenant: &str, number: usize) {
     let event = samples::event(&machine.store, &tenant, &event_type, "x", None);
     machine.run(samples::accept_events(&tenant, vec![event]));
     let (tenant, id) = *machine.events.last().unwrap();
-    let explained = pushrail_machine::query::event::explain(&machine.store, tenant, id, usize::MAX).unwrap();
+    let explained =
+        pushrail_machine::query::event::load_with_delivery_history(&machine.store, tenant, id, usize::MAX)
+            .unwrap();
     for (index, delivery) in explained.unwrap().deliveries.iter().enumerate() {
         let (outcome, verdict, status) = match (number + index) % 4 {
             0 => (Outcome::Delivered, Verdict::Settle, 200),
@@ -408,9 +410,9 @@ fn end_cursor_returns_only_newer_events() {
         machine.run(Command::RaiseFormat(RaiseFormat { format }));
         publish(&mut machine, "acme", 1);
         let applied = LogIndex(machine.entries.len().try_into().unwrap());
-        let end = events::EventsEnd::from_view(&machine.store, tenant_key)
+        let end = events::EventsEndPosition::from_view(&machine.store, tenant_key)
             .unwrap()
-            .cursor(applied);
+            .cursor_for_later_events(applied);
         assert_eq!(list_after(&machine, &end), []);
 
         publish(&mut machine, "globex", 1);

@@ -69,7 +69,9 @@ fn hints_find_same_notices_without_full_scan() {
             hinted.add(destination_ref, at);
         }
     }
-    scanned.add_all(&machine.store, start).unwrap();
+    scanned
+        .add_all_with_attempts_since(&machine.store, start)
+        .unwrap();
 
     let found = |candidates: &NoticeCandidates, until: Timestamp| {
         find(&machine.store, candidates, machine.time, until).unwrap()

@@ -97,7 +97,8 @@ fn ordering_key_serializes_only_its_own_events() {
     let keys = publish(&mut machine, &["a", "b", "a", "", "a", ""]);
     let waiting: Vec<bool> = keys.iter().map(|key| is_blocked(&machine, key)).collect();
     assert_eq!(waiting, [false, false, true, false, true, false]);
-    let explained = query::event::explain(&machine.store, keys[4].tenant, machine.events[4].1, 10);
+    let explained =
+        query::event::load_with_delivery_history(&machine.store, keys[4].tenant, machine.events[4].1, 10);
     assert_eq!(
         explained.unwrap().unwrap().deliveries[0].blocked_by,
         Some(machine.events[0].1)

@@ -59,7 +59,7 @@ fn rejected_attempt(machine: &TestMachine, key: DeliveryKey, marker: &'static st
         Verdict::DeadLetter(DeathReason::Permanent),
     );
     (attempt.observed.excerpt, attempt.observed.detail) = (marker.into(), marker.to_owned());
-    attempt.transformed_by = Some(attempt.to_mark());
+    attempt.transformed_by = Some(attempt.to_attempt_ref());
     attempt.transformed = Some(TransformResult {
         body: Payload {
             bytes: marker.into(),
@@ -157,7 +157,7 @@ pub(crate) fn machine_with_private_events() -> TestMachine {
     record_attempt(&mut machine, key, Outcome::Delivered, Verdict::Cancel);
     replay(&mut machine, key, true, Some(working_key()));
     record_rejection(&mut machine, key, "no");
-    let keys = working_keys::list(&machine.store, None, 9).unwrap();
+    let keys = working_keys::list_decryption_keys(&machine.store, None, 9).unwrap();
     machine.run(Command::RewrapKeys(RewrapKeys { keys }));
     machine
 }
@@ -171,7 +171,7 @@ fn private_key_is_deleted_with_last_open_delivery() {
     record_attempt(&mut machine, keys[0], Outcome::Delivered, Verdict::Settle);
     record_rejection(&mut machine, keys[1], "no");
     assert_eq!(tables_containing(&machine, "THE-KEY"), [Table::WorkingKeys]);
-    let late: Vec<SealedKey> = working_keys::list(&machine.store, None, 9).unwrap();
+    let late: Vec<SealedKey> = working_keys::list_decryption_keys(&machine.store, None, 9).unwrap();
 
     machine.time = machine.time.plus(Span(20 * Span::DAY.0));
     run_upkeep(&mut machine);

@@ -91,7 +91,7 @@ fn apply_on_disk(
     let mut all = Vec::new();
     let mut commits = 0;
     loop {
-        let applied = store.meta(APPLIED).unwrap();
+        let applied = store.read_metadata_row(APPLIED).unwrap();
         let applied = applied.map_or(0, |bytes| u64::from_be_bytes(bytes.as_ref().try_into().unwrap()));
         let rest = &entries[usize::try_from(applied).unwrap()..];
         let Some(chunk) = split_into_commits(rest, &commit_sizes[commits % commit_sizes.len()..]).next()
@@ -304,7 +304,9 @@ fn data_rows(machine: &TestMachine) -> Vec<(Table, Vec<u8>, Vec<u8>)> {
 fn stored_deliveries(machine: &TestMachine) -> BTreeMap<DeliveryKey, DeliveryState> {
     let mut found = BTreeMap::new();
     for (tenant, id) in &machine.events {
-        if let Some(explained) = query::event::explain(&machine.store, *tenant, *id, usize::MAX).unwrap() {
+        if let Some(explained) =
+            query::event::load_with_delivery_history(&machine.store, *tenant, *id, usize::MAX).unwrap()
+        {
             found.extend(
                 explained
                     .deliveries

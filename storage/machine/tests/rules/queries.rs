@@ -184,7 +184,7 @@ fn destination_attempts_paginate_across_days() {
 /// fails and the second succeeds.
 fn record_two_attempts_each(machine: &mut TestMachine) -> Event {
     let (tenant, id) = machine.events[0];
-    let explained = query::event::explain(&machine.store, tenant, id, usize::MAX).unwrap();
+    let explained = query::event::load_with_delivery_history(&machine.store, tenant, id, usize::MAX).unwrap();
     let explained = explained.unwrap();
     let retry = Verdict::Retry {
         after: Span::from_secs(5),
@@ -236,8 +236,13 @@ fn explain_returns_newest_attempts_up_to_limit() {
     let mut machine = machine_with_two_tenants();
     let event = record_two_attempts_each(&mut machine);
     let outcomes = |attempts_max: usize| {
-        let explained =
-            query::event::explain(&machine.store, event.new.tenant, event.id, attempts_max).unwrap();
+        let explained = query::event::load_with_delivery_history(
+            &machine.store,
+            event.new.tenant,
+            event.id,
+            attempts_max,
+        )
+        .unwrap();
         let deliveries = explained.unwrap().deliveries.into_iter();
         let delivered = |record: AttemptRecord| record.attempt.outcome == Outcome::Delivered;
         deliveries
@@ -372,7 +377,7 @@ fn settled_delivery_is_not_dispatched() {
 fn delivery_id_resolves_only_within_tenant() {
     let machine = machine_with_two_tenants();
     let (tenant, event) = machine.events[0];
-    let explained = query::event::explain(&machine.store, tenant, event, usize::MAX)
+    let explained = query::event::load_with_delivery_history(&machine.store, tenant, event, usize::MAX)
         .unwrap()
         .unwrap();
     let found = |index| {
@@ -397,7 +402,7 @@ fn delivery_id_resolves_only_within_tenant() {
 fn running_jobs_are_listed_round_robin() {
     let mut machine = machine_with_two_tenants();
     for (tenant, event) in machine.events.clone() {
-        let explained = query::event::explain(&machine.store, tenant, event, usize::MAX)
+        let explained = query::event::load_with_delivery_history(&machine.store, tenant, event, usize::MAX)
             .unwrap()
             .unwrap();
         for delivery in explained.deliveries {

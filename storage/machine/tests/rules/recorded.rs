@@ -2,7 +2,7 @@
 
 use pushrail_machine::query::attempts::{AttemptFilter, OutcomeKind};
 use pushrail_machine::query::page::PageBudget;
-use pushrail_machine::query::recorded::{AttemptsEnd, list};
+use pushrail_machine::query::recorded::{AttemptsEndPosition, list_attempts_in_recording_order};
 use pushrail_machine::query::{self, event};
 use pushrail_model::attempt::AttemptRecord;
 use pushrail_model::delivery::DeliveryKey;
@@ -35,7 +35,7 @@ fn publish(machine: &mut TestMachine) -> DeliveryKey {
     let event = samples::event(&machine.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
     machine.run(samples::accept_events(&tenant, vec![event]));
     let (number, id) = *machine.events.last().unwrap();
-    let explained = event::explain(&machine.store, number, id, usize::MAX).unwrap();
+    let explained = event::load_with_delivery_history(&machine.store, number, id, usize::MAX).unwrap();
     explained.unwrap().deliveries[0].key
 }
 
@@ -61,7 +61,7 @@ fn read_from_cursor(
     let applied = LogIndex(u64::try_from(machine.entries.len()).unwrap());
     loop {
         let mut budget = PageBudget { rows, reads: 1000 };
-        let page = list(
+        let page = list_attempts_in_recording_order(
             &machine.store,
             acme_key(machine),
             filter,
@@ -73,8 +73,8 @@ fn read_from_cursor(
         found.extend(page.rows);
         from = page.next;
         if from.is_none() {
-            let end = AttemptsEnd::from_view(&machine.store, acme_key(machine)).unwrap();
-            return (found, end.cursor(applied));
+            let end = AttemptsEndPosition::from_view(&machine.store, acme_key(machine)).unwrap();
+            return (found, end.cursor_for_later_attempts(applied));
         }
     }
 }

@@ -82,7 +82,7 @@ fn recovery_resends_open_deliveries_and_counts_them() {
         ..JobOutcome::default()
     };
     assert_eq!(
-        (newest_job(&machine).outcome, expected.pending(4)),
+        (newest_job(&machine).outcome, expected.unattempted_count(4)),
         (Some(expected), 1)
     );
     record_attempt(&mut machine, waiting, Outcome::Delivered, Verdict::Settle);
@@ -106,7 +106,11 @@ fn long_queue_recovery_reports_untracked_deliveries() {
     let outcome = done.outcome.unwrap();
     assert_eq!((done.total, done.taken), (Some(1028), 1028));
     assert_eq!(
-        (outcome.delivered, outcome.pending(done.taken), outcome.untracked),
+        (
+            outcome.delivered,
+            outcome.unattempted_count(done.taken),
+            outcome.untracked
+        ),
         (1024, 4, 2)
     );
 }
@@ -148,6 +152,9 @@ fn later_job_takes_over_tracked_deliveries() {
     let first =
         pushrail_machine::query::jobs::job(&machine.store, failing.partition, failing.tenant, first.number);
     let outcome = first.unwrap().unwrap().outcome.unwrap();
-    assert_eq!((outcome.failed, outcome.cancelled, outcome.pending(2)), (1, 1, 0));
-    assert_eq!(second.outcome.unwrap().pending(second.taken), 2);
+    assert_eq!(
+        (outcome.failed, outcome.cancelled, outcome.unattempted_count(2)),
+        (1, 1, 0)
+    );
+    assert_eq!(second.outcome.unwrap().unattempted_count(second.taken), 2);
 }

@@ -131,8 +131,8 @@ fn format_v3_keeps_settings_of_each_version() {
 
         let versions = ["a", "a", "b", "c"].map(|settings| update_settings(&mut machine, settings));
 
-        let found =
-            versions.map(|version| query::delivery::settings_at_version(&machine.store, &key, version));
+        let found = versions
+            .map(|version| query::delivery::destination_settings_at_version(&machine.store, &key, version));
         assert_eq!(found.map(|found| found.unwrap().unwrap().1), expected);
     }
 }

@@ -190,7 +190,7 @@ fn format_destination(machine: &TestMachine, name: &str) -> String {
     format!(
         "{:?}, held {}, version {}: {} scheduled, {} dead, {} delivered{}",
         destination.state,
-        format_span(destination.total_held_time(machine.clock())),
+        format_span(destination.total_paused_or_disabled_time(machine.clock())),
         destination.version,
         counts.scheduled,
         counts.dead,
@@ -271,7 +271,7 @@ fn format_cause_counts(machine: &TestMachine, tenant: &str) -> Vec<String> {
             group.destination, group.dead, group.cause
         )
     });
-    let counted = query::dead_letters::counting_cursor(&machine.store)
+    let counted = query::dead_letters::cause_count_backfill_cursor(&machine.store)
         .unwrap()
         .is_none();
     lines
@@ -533,7 +533,9 @@ fn format_sessions(machine: &TestMachine) -> Vec<String> {
 fn format_event_timeline(machine: &TestMachine, event: &str) -> Vec<String> {
     let index: usize = event.strip_prefix('e').unwrap().parse().unwrap();
     let (tenant, id) = machine.events[index - 1];
-    let Some(explained) = query::event::explain(&machine.store, tenant, id, usize::MAX).unwrap() else {
+    let Some(explained) =
+        query::event::load_with_delivery_history(&machine.store, tenant, id, usize::MAX).unwrap()
+    else {
         return vec![format!("{event} is gone")];
     };
     let new = &explained.event.new;

@@ -2,7 +2,7 @@
 
 use pushrail_machine::command::{AdvanceJob, Command, StartJob};
 use pushrail_machine::query;
-use pushrail_machine::query::replays::{self, ReplaySelection, StateCounts};
+use pushrail_machine::query::replays::{self, DeliveryCountsByState, ReplaySelection};
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
 use pushrail_model::ids::{JobNo, TenantNo};
 use pushrail_model::job::{JobKind, JobState};
@@ -74,7 +74,7 @@ fn resumed_count_matches_single_pass() {
 
     let whole =
         replays::count_deliveries(read, tenant_key, None, replay_selection(true), 4, None, 1000).unwrap();
-    let mut pieces = vec![StateCounts::default(); 4];
+    let mut pieces = vec![DeliveryCountsByState::default(); 4];
     let mut calls = 0;
     let mut next = None;
     loop {
@@ -100,7 +100,7 @@ fn resumed_count_matches_single_pass() {
         }
     }
 
-    let counts: Vec<StateCounts> = whole.parts.iter().map(|part| part.counts).collect();
+    let counts: Vec<DeliveryCountsByState> = whole.parts.iter().map(|part| part.counts).collect();
     let delivered: Vec<u64> = counts.iter().map(|counts| counts.delivered).collect();
     assert_eq!(delivered, [256, 256, 87, 0]);
     assert_eq!((counts[2].dead, counts[2].to_replay), (1, 1));

@@ -418,7 +418,12 @@ fn explain_works_after_early_attempts_expire() {
 
     run_upkeep(&mut machine);
 
-    let explained = query::event::explain(&machine.store, keys[0].tenant, event_id(&keys[0]), usize::MAX);
+    let explained = query::event::load_with_delivery_history(
+        &machine.store,
+        keys[0].tenant,
+        event_id(&keys[0]),
+        usize::MAX,
+    );
     let explained = explained.unwrap().unwrap();
     let numbers: Vec<u32> = explained.deliveries[0]
         .attempts

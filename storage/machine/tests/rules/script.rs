@@ -251,7 +251,7 @@ impl ScenarioRunner {
                 from: if args.positional.contains(&"stale") {
                     Bytes::from_static(b"elsewhere")
                 } else {
-                    query::dead_letters::counting_cursor(&self.machine.store)
+                    query::dead_letters::cause_count_backfill_cursor(&self.machine.store)
                         .unwrap()
                         .unwrap_or_default()
                 },
@@ -365,7 +365,8 @@ impl ScenarioRunner {
                 },
             },
         ));
-        let explained = query::event::explain(&self.machine.store, tenant, id, usize::MAX).unwrap();
+        let explained =
+            query::event::load_with_delivery_history(&self.machine.store, tenant, id, usize::MAX).unwrap();
         let matching = explained.and_then(|explained| {
             let mut matching = explained.deliveries.into_iter();
             matching.find(|delivery| delivery.destination.id.as_str() == destination)

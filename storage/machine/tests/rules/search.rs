@@ -3,7 +3,7 @@
 
 use pushrail_machine::command::{Command, IndexAttempts, RaiseFormat};
 use pushrail_machine::query::page::PageBudget;
-use pushrail_machine::query::upkeep::index::{self, IndexingState};
+use pushrail_machine::query::upkeep::index::{self, AttemptIndexBackfillState};
 use pushrail_machine::query::{attempts, config, events};
 use pushrail_machine::store::Direction;
 use pushrail_model::event::Event;
@@ -22,12 +22,12 @@ fn raise_to_v2(machine: &mut TestMachine) {
 
 /// Runs one `IndexAttempts` step, which examines up to `read_max` attempts. Returns whether there was a step to run.
 fn run_index_step(machine: &mut TestMachine, read_max: u32) -> bool {
-    match index::next_step(&machine.store).unwrap() {
-        IndexingState::Step(step) => {
+    match index::next_index_backfill_step(&machine.store).unwrap() {
+        AttemptIndexBackfillState::Step(step) => {
             machine.run(Command::IndexAttempts(IndexAttempts { read_max, ..step }));
             true
         }
-        IndexingState::NotYet | IndexingState::Done => false,
+        AttemptIndexBackfillState::NotYet | AttemptIndexBackfillState::Done => false,
     }
 }
 

@@ -206,7 +206,7 @@ fn id_format_is_stable() {
     assert_eq!(sample_delivery_id().to_string(), "dlv_002g0000000000070000008008");
     assert_eq!(JobId(JobNo(17)).to_string(), "job_17");
     assert_eq!(NodeId(17).to_string(), "17");
-    assert_eq!(TenantId::none().as_str(), "");
+    assert_eq!(TenantId::cluster_scope().as_str(), "");
 }
 
 #[test]

@@ -121,7 +121,7 @@ impl TestMachine {
 
     /// Returns the cluster time.
     pub(crate) fn clock(&self) -> Timestamp {
-        query::clock(&self.store).unwrap()
+        query::cluster_time(&self.store).unwrap()
     }
 }
 

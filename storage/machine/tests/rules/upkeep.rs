@@ -13,7 +13,7 @@ pub(crate) fn proposed_commands(machine: &TestMachine) -> Vec<Command> {
     let now = machine.time.max(machine.clock());
     let retentions = upkeep::tenant_retentions(read).unwrap();
     let mut found = Vec::new();
-    let letters = upkeep::expired_dead_letters::find_expired(read, &retentions, now).unwrap();
+    let letters = upkeep::expired_dead_letters::plan_dead_letter_expiry(read, &retentions, now).unwrap();
     found.extend(letters.into_iter().map(Command::ExpireDeadLetters));
     for rows in [
         BucketKind::IdempotencyKeys,
@@ -21,14 +21,14 @@ pub(crate) fn proposed_commands(machine: &TestMachine) -> Vec<Command> {
         BucketKind::Requests,
         BucketKind::Minutes,
     ] {
-        let buckets = upkeep::buckets::find_expired(read, rows, &retentions, now, 16).unwrap();
+        let buckets = upkeep::buckets::plan_expired_bucket_drops(read, rows, &retentions, now, 16).unwrap();
         found.extend(buckets.into_iter().map(Command::DropBuckets));
     }
     for tenant_retention in &retentions {
-        let events = upkeep::events::find_expired(read, tenant_retention, now).unwrap();
+        let events = upkeep::events::plan_expired_event_drop(read, tenant_retention, now).unwrap();
         found.extend(events.map(Command::DropEvents));
         let retained =
-            upkeep::retained::scan_retained(read, tenant_retention, None, usize::MAX, now).unwrap();
+            upkeep::retained::scan_retained_events(read, tenant_retention, None, usize::MAX, now).unwrap();
         found.extend(retained.command.map(Command::DropRetained));
     }
     let mut cursor = Some(upkeep::requests::ScanCursor::default());

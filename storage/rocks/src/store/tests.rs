@@ -297,7 +297,12 @@ fn view_is_stable_and_outlives_store() {
     assert!(store.is_in_use());
     drop(store);
 
-    let seen = std::thread::spawn(move || (all_rows(&view, Table::Events), view.meta(b"applied").unwrap()));
+    let seen = std::thread::spawn(move || {
+        (
+            all_rows(&view, Table::Events),
+            view.read_metadata_row(b"applied").unwrap(),
+        )
+    });
     let (events, applied) = seen.join().unwrap();
     assert_eq!(events, [(b"k".to_vec(), b"old".to_vec())]);
     assert_eq!(applied.as_deref(), Some(&[1][..]));
@@ -327,7 +332,7 @@ fn crash_keeps_flushed_commits_atomic_and_ordered() {
             copy_crash_image(&store.path(), &copy);
             let found = open(&copy);
             let applied = found
-                .meta(b"applied")
+                .read_metadata_row(b"applied")
                 .unwrap()
                 .map_or(0, |bytes| u32::from_be_bytes(bytes.as_ref().try_into().unwrap()));
             assert!(applied >= flushed, "{applied} of {flushed}");
@@ -352,7 +357,10 @@ fn checkpoint_contains_applied_index() {
     let checkpoint = store.checkpoint(&dir.path().join("checkpoint")).unwrap();
     commit(2);
 
-    assert_eq!(checkpoint.meta(b"applied").unwrap().as_deref(), Some(&[1][..]));
+    assert_eq!(
+        checkpoint.read_metadata_row(b"applied").unwrap().as_deref(),
+        Some(&[1][..])
+    );
     let copy = checkpoint.open().unwrap();
     assert_eq!(all_rows(&copy, Table::Deliveries).len(), 1);
     assert!(

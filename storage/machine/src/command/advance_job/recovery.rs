@@ -8,7 +8,7 @@ use pushrail_model::limits;
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::command::advance_job::step::JobStep;
-use crate::command::start_replay::{clear_transform_result, set_filtering};
+use crate::command::start_replay::{clear_transform_result, set_refilter_for_next_run};
 use crate::context::ApplyContext;
 use crate::job_outcome;
 use crate::keys::{DestinationCountsKey, DueKey, JobKey, prefix};
@@ -18,15 +18,15 @@ use crate::tables::{self, continue_if};
 
 /// Finishes initializing a new recovery. The job starts tracking the outcomes of the first deliveries that need no
 /// rescheduling, because they are already due or are waiting behind an ordering key.
-pub(in crate::command) fn initialize(
+pub(in crate::command) fn initialize_recovery_job(
     context: &mut ApplyContext<'_, '_>,
     key: &JobKey,
     job: &mut Job,
 ) -> Result<(), StoreError> {
-    track_queued(context, key, job)?;
+    track_initial_due_deliveries(context, key, job)?;
     let dead = context
         .tally
-        .dead_letter_count(context.txn, &counts_key(key, job), None)?;
+        .dead_letter_count(context.txn, &destination_counts_key(key, job), None)?;
     job.total = job.total.map(|others| others + dead);
     job.cursor.died = due_cutoff(job);
     Ok(())
@@ -35,15 +35,15 @@ pub(in crate::command) fn initialize(
 /// Makes a new job track the first deliveries that are already due. A recovery also tracks those that are waiting
 /// behind an ordering key. No step reschedules these deliveries, but they make up most of the backlog of a failing or
 /// disabled destination. If there are too many for one command, the job records how many deliveries it leaves out.
-pub(in crate::command) fn track_queued(
+pub(in crate::command) fn track_initial_due_deliveries(
     context: &mut ApplyContext<'_, '_>,
     key: &JobKey,
     job: &mut Job,
 ) -> Result<(), StoreError> {
-    if track_first_queued(context, key, job, u64::MAX)? {
+    if track_first_queued_deliveries(context, key, job, u64::MAX)? {
         let scheduled = context
             .tally
-            .scheduled_count(context.txn, &counts_key(key, job))?;
+            .scheduled_count(context.txn, &destination_counts_key(key, job))?;
         let covered = job.total.unwrap_or(job.taken);
         if let Some(outcome) = &mut job.outcome {
             outcome.untracked = scheduled.saturating_sub(covered);
@@ -54,7 +54,7 @@ pub(in crate::command) fn track_queued(
 
 /// Makes a job track the deliveries that it left out at its start and that are still queued. The leader holds back a
 /// job's steps while many deliveries are due, so only a few are left when the job has scanned the waiting ones.
-pub(super) fn track_remaining(
+pub(super) fn track_remaining_deliveries(
     context: &mut ApplyContext<'_, '_>,
     key: &JobKey,
     job: &mut Job,
@@ -62,7 +62,7 @@ pub(super) fn track_remaining(
     let untracked = job.outcome.map_or(0, |outcome| outcome.untracked);
     let before = job.taken;
     if untracked > 0 {
-        track_first_queued(context, key, job, untracked)?;
+        track_first_queued_deliveries(context, key, job, untracked)?;
     }
     if let Some(outcome) = &mut job.outcome {
         outcome.untracked -= job.taken - before;
@@ -71,7 +71,7 @@ pub(super) fn track_remaining(
 }
 
 /// Makes a job track up to `limit` of the first queued deliveries. Returns whether the queue was too long to read.
-fn track_first_queued(
+fn track_first_queued_deliveries(
     context: &mut ApplyContext<'_, '_>,
     key: &JobKey,
     job: &mut Job,
@@ -117,7 +117,7 @@ fn track_first_queued(
             if job.retransform {
                 clear_transform_result(&mut delivery);
             }
-            set_filtering(&mut delivery, job.refilter);
+            set_refilter_for_next_run(&mut delivery, job.refilter);
             job_outcome::track_delivery(context, &key, &mut delivery, job)?;
             lifecycle::put_delivery(context, &key, &delivery);
             followed += 1;
@@ -138,7 +138,7 @@ fn due_cutoff(job: &Job) -> Timestamp {
     job.started.plus(margin).plus(Span(1))
 }
 
-fn counts_key(key: &JobKey, job: &Job) -> DestinationCountsKey {
+fn destination_counts_key(key: &JobKey, job: &Job) -> DestinationCountsKey {
     DestinationCountsKey {
         partition: key.partition,
         tenant: key.tenant,

@@ -37,7 +37,7 @@ impl JobStep {
     }
 
     /// Stops the scan and notes that more rows remain.
-    pub(super) fn stop(&mut self) -> ControlFlow<()> {
+    pub(super) fn stop_with_rows_remaining(&mut self) -> ControlFlow<()> {
         self.last = false;
         ControlFlow::Break(())
     }

@@ -10,9 +10,9 @@ use crate::context::ApplyContext;
 use crate::keys::{DueKey, JobKey, TableKey, prefix};
 use crate::query::page::successor_key;
 use crate::store::{KeyRange, StoreError};
-use crate::tables::{self, continue_if, damaged_error};
+use crate::tables::{self, continue_if, corrupt_row_error};
 
-pub(super) fn scan_waiting(
+pub(super) fn scan_deliveries_awaiting_retry(
     context: &mut ApplyContext<'_, '_>,
     key: &JobKey,
     job: &Job,
@@ -39,7 +39,7 @@ pub(super) fn scan_waiting(
     let read = &*context.txn;
     tables::scan_keys(read, range, |row: DueKey| {
         if step.is_full(bounds) {
-            return Ok(step.stop());
+            return Ok(step.stop_with_rows_remaining());
         }
         step.cursor = JobCursor {
             died: row.due,
@@ -53,7 +53,7 @@ pub(super) fn scan_waiting(
             seq: row.seq,
         };
         let Some(found) = tables::get(read, &delivery)? else {
-            return Err(damaged_error(
+            return Err(corrupt_row_error(
                 DueKey::TABLE,
                 &row.encode(),
                 "the queue lists this delivery, but its row is missing",
@@ -62,7 +62,7 @@ pub(super) fn scan_waiting(
         // Skip deliveries that this job has already sent. Job numbers only increase, so `>=` also skips those that a
         // later job has sent.
         let is_sent = job.outcome.is_some() && found.tracked_by.is_some_and(|by| by.job >= job.number);
-        if !is_sent && was_waiting_before(&found, job.started) {
+        if !is_sent && was_awaiting_retry_before(&found, job.started) {
             step.taken.push(delivery);
         } else {
             step.passed += 1;
@@ -73,7 +73,7 @@ pub(super) fn scan_waiting(
 }
 
 /// Whether the delivery is waiting for a retry after an attempt that began before the job's start time, `started`.
-pub(crate) fn was_waiting_before(delivery: &Delivery, started: Timestamp) -> bool {
+pub(crate) fn was_awaiting_retry_before(delivery: &Delivery, started: Timestamp) -> bool {
     let last = delivery.marks.last();
     delivery.attempts_made > 0 && last.is_none_or(|last| last.start < started)
 }

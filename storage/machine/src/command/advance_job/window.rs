@@ -14,7 +14,7 @@ use crate::query::page::successor_key;
 use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::{self, continue_if};
 
-pub(super) fn scan_window(
+pub(super) fn scan_replay_window(
     read: &dyn StoreReader,
     key: &JobKey,
     job: &Job,
@@ -31,7 +31,9 @@ pub(super) fn scan_window(
         tenant: key.tenant,
         destination: job.cursor.destination,
     };
-    if tables::get(read, &destination_key)?.is_some_and(|destination| is_included(&destination)) {
+    if tables::get(read, &destination_key)?
+        .is_some_and(|destination| replay_includes_destination(&destination))
+    {
         scan_destination(read, key, destination_key.destination, window, bounds, &mut step)?;
     }
     if step.last {
@@ -41,7 +43,7 @@ pub(super) fn scan_window(
 }
 
 /// Whether a tenant-wide replay includes this destination.
-pub(crate) fn is_included(destination: &Destination) -> bool {
+pub(crate) fn replay_includes_destination(destination: &Destination) -> bool {
     destination.state == DestinationState::Active
 }
 
@@ -49,7 +51,7 @@ pub(crate) fn is_included(destination: &Destination) -> bool {
 ///
 /// A private event's delivery is selected only if it is a dead letter. Once the delivery has finished, decrypting the
 /// payload needs a recipient's key, which the cluster does not have.
-pub(crate) fn is_selected(window: &JobWindow, delivery: &Delivery) -> bool {
+pub(crate) fn replay_selects_delivery(window: &JobWindow, delivery: &Delivery) -> bool {
     let readable = delivery.content == PayloadState::Plain;
     match delivery.state {
         DeliveryState::Dead { .. } => true,
@@ -78,7 +80,7 @@ fn scan_destination(
         tenant: key.tenant,
         destination,
     };
-    let mut range = delivery_range(&destination_key, window);
+    let mut range = delivery_key_range(&destination_key, window);
     let cursor_key = DeliveryKey {
         partition: key.partition,
         tenant: key.tenant,
@@ -88,10 +90,10 @@ fn scan_destination(
     range.start = range.start.max(successor_key(&cursor_key.encode()));
     tables::scan(read, range, |delivery: DeliveryKey, row: Delivery| {
         if step.is_full(bounds) {
-            return Ok(step.stop());
+            return Ok(step.stop_with_rows_remaining());
         }
         step.cursor.seq = delivery.seq;
-        if is_selected(window, &row) {
+        if replay_selects_delivery(window, &row) {
             step.taken.push(delivery);
         } else {
             step.passed += 1;
@@ -124,30 +126,35 @@ fn advance_to_next_destination(
                 ..JobCursor::default()
             };
             scanned += 1;
-            let is_next = is_included(&destination) && has_deliveries(read, &destination_key, window)?;
+            let is_next = replay_includes_destination(&destination)
+                && has_deliveries_in_window(read, &destination_key, window)?;
             if is_next || scanned >= limits::JOB_STEP_DESTINATIONS_MAX {
-                return Ok(step.stop());
+                return Ok(step.stop_with_rows_remaining());
             }
             Ok(continue_if(true))
         },
     )
 }
 
-fn has_deliveries(
+fn has_deliveries_in_window(
     read: &dyn StoreReader,
     destination_key: &DestinationKey,
     window: &JobWindow,
 ) -> Result<bool, StoreError> {
     let mut found = false;
-    tables::scan_keys(read, delivery_range(destination_key, window), |_: DeliveryKey| {
-        found = true;
-        Ok(continue_if(false))
-    })?;
+    tables::scan_keys(
+        read,
+        delivery_key_range(destination_key, window),
+        |_: DeliveryKey| {
+            found = true;
+            Ok(continue_if(false))
+        },
+    )?;
     Ok(found)
 }
 
 /// Returns the key range of a destination's deliveries in the job's time range.
-pub(crate) fn delivery_range(destination_key: &DestinationKey, window: &JobWindow) -> KeyRange {
+pub(crate) fn delivery_key_range(destination_key: &DestinationKey, window: &JobWindow) -> KeyRange {
     let at = |seq: EventSeq| {
         prefix(&[
             &destination_key.partition,

@@ -25,10 +25,10 @@ pub(super) fn scan_day(
     filter: &AttemptFilter,
     builder: &mut PageBuilder<'_, AttemptRecord>,
 ) -> Result<bool, StoreError> {
-    let groups = matching_groups(read, day_prefix, filter, builder)?;
+    let groups = matching_failure_group_prefixes(read, day_prefix, filter, builder)?;
     let mut keys_max = KEYS_MIN;
     loop {
-        let round = merge_next_round(read, day_prefix, &groups, &range, filter, keys_max)?;
+        let round = merge_next_candidates(read, day_prefix, &groups, &range, filter, keys_max)?;
         for key in round.keys {
             if builder.is_exhausted() {
                 builder.mark_truncated();
@@ -36,7 +36,7 @@ pub(super) fn scan_day(
             }
             let attempt = tables::decode_key::<AttemptByTenantKey>(&key)?.attempt_key();
             let record = read_if_matching(read, filter, &attempt, builder)?;
-            builder.record_row(key, record);
+            builder.record_examined_row(key, record);
         }
         let Some(horizon) = round.horizon else {
             return Ok(false);
@@ -53,7 +53,7 @@ pub(super) fn scan_day(
 
 /// Returns one index key prefix for each combination of cause and status that occurs on this day and matches the
 /// filter. Finding them costs one database seek for each combination that occurs on this day.
-fn matching_groups(
+fn matching_failure_group_prefixes(
     read: &dyn StoreReader,
     day_prefix: &[u8],
     filter: &AttemptFilter,
@@ -90,7 +90,7 @@ fn group_matches(filter: &AttemptFilter, group: FailureGroup) -> bool {
 
 /// The result of one round of the search: the next attempts that may match, merged across all causes and statuses. The
 /// keys are encoded `AttemptByTenantKey`s.
-struct MergeRound {
+struct MergedCandidates {
     keys: Vec<Vec<u8>>,
     /// The last key up to which all causes and statuses have been read, so that `keys` has no gaps before it. `None` if
     /// the whole range has been read.
@@ -98,14 +98,14 @@ struct MergeRound {
     scanned: usize,
 }
 
-fn merge_next_round(
+fn merge_next_candidates(
     read: &dyn StoreReader,
     day_prefix: &[u8],
     groups: &[Vec<u8>],
     range: &KeyRange,
     filter: &AttemptFilter,
     keys_max: usize,
-) -> Result<MergeRound, StoreError> {
+) -> Result<MergedCandidates, StoreError> {
     let is_after = |candidate: &[u8], other: &[u8]| match range.direction {
         Direction::Ascending => candidate > other,
         Direction::Descending => candidate < other,
@@ -145,7 +145,7 @@ fn merge_next_round(
     if range.direction == Direction::Descending {
         keys.reverse();
     }
-    Ok(MergeRound {
+    Ok(MergedCandidates {
         keys,
         horizon,
         scanned,

@@ -55,7 +55,7 @@ pub fn find_tenant(read: &dyn StoreReader, id: EventId) -> Result<TenantLookup, 
 /// Returns the queries, such as `order=17`, that match indexed events for `text`, a value without an attribute name.
 /// The search index is keyed by name and value, so the value is looked up under each attribute name of the tenant's
 /// newest events.
-pub fn indexed_queries(
+pub fn attribute_queries_for_value(
     read: &dyn StoreReader,
     tenant_key: (Partition, TenantNo),
     text: &str,

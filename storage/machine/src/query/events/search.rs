@@ -60,7 +60,7 @@ pub(super) fn search<T>(
             }
         };
         range = range_after_cursor(range, Some(&key));
-        builder.record_sized_row(key, bytes, row);
+        builder.record_examined_row_with_size(key, bytes, row);
     }
     Ok(false)
 }

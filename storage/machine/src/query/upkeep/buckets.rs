@@ -19,7 +19,7 @@ use crate::tables;
 
 /// Returns up to `limit` commands that delete expired buckets (days or hours) of the kind `rows`, oldest first, for the
 /// tenants in `retentions`. Each bucket gets one command per partition, or several if the partition has many tenants.
-pub fn find_expired(
+pub fn plan_expired_bucket_drops(
     read: &dyn StoreReader,
     rows: BucketKind,
     retentions: &[TenantRetention],
@@ -27,7 +27,7 @@ pub fn find_expired(
     limit: usize,
 ) -> Result<Vec<DropBuckets>, StoreError> {
     if matches!(rows, BucketKind::Requests | BucketKind::Minutes) {
-        return find_expired_shared(read, rows, now, limit);
+        return plan_cross_tenant_bucket_drops(read, rows, now, limit);
     }
     let mut found = Vec::new();
     let shortest = retentions
@@ -39,7 +39,7 @@ pub fn find_expired(
     else {
         return Ok(found);
     };
-    let mut next = first_bucket(read, rows, 0)?;
+    let mut next = first_non_empty_bucket(read, rows, 0)?;
     while let Some(bucket) = next.filter(|bucket| *bucket <= last) {
         let expired: Vec<_> = retentions
             .iter()
@@ -62,14 +62,14 @@ pub fn find_expired(
                 });
             }
         }
-        next = first_bucket(read, rows, bucket + 1)?;
+        next = first_non_empty_bucket(read, rows, bucket + 1)?;
     }
     Ok(found)
 }
 
 /// Returns the commands that delete expired request results or per-minute counters, one per hour and partition. These
 /// rows have the same retention for all tenants, including removed tenants.
-fn find_expired_shared(
+fn plan_cross_tenant_bucket_drops(
     read: &dyn StoreReader,
     rows: BucketKind,
     now: Timestamp,
@@ -89,7 +89,7 @@ fn find_expired_shared(
             ..KeyRange::prefix(&[])
         };
         let Some((bucket, partition)) =
-            first_shared_bucket(read, rows, range)?.filter(|(bucket, _)| *bucket <= last)
+            first_cross_tenant_bucket(read, rows, range)?.filter(|(bucket, _)| *bucket <= last)
         else {
             break;
         };
@@ -105,7 +105,7 @@ fn find_expired_shared(
     Ok(found)
 }
 
-fn first_shared_bucket(
+fn first_cross_tenant_bucket(
     read: &dyn StoreReader,
     rows: BucketKind,
     range: KeyRange,
@@ -155,7 +155,11 @@ fn tenants_with_rows(
 }
 
 /// Returns the first non-empty bucket at or after `bucket`.
-fn first_bucket(read: &dyn StoreReader, rows: BucketKind, bucket: u32) -> Result<Option<u32>, StoreError> {
+fn first_non_empty_bucket(
+    read: &dyn StoreReader,
+    rows: BucketKind,
+    bucket: u32,
+) -> Result<Option<u32>, StoreError> {
     let range = KeyRange {
         start: prefix(&[&bucket]),
         ..KeyRange::prefix(&[])
@@ -196,7 +200,7 @@ fn first_bucket_and_tenant(
         BucketKind::IdempotencyKeys => first_key(read, range, |key: IdempotencyExpiryKey| {
             (key.hour, (key.partition, key.tenant))
         })?,
-        // Request results and per-minute counters are not deleted per tenant. `find_expired_shared` handles them.
+        // Request results and per-minute counters are not deleted per tenant. `plan_cross_tenant_bucket_drops` handles them.
         BucketKind::Requests | BucketKind::Minutes => None,
     })
 }

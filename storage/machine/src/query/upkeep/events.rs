@@ -15,11 +15,11 @@ use crate::query::upkeep::TenantRetention;
 use crate::retention;
 use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::retained::EventCursor;
-use crate::tables::{self, unreadable_error};
+use crate::tables::{self, undecodable_row_error};
 
 /// Returns a command that deletes a tenant's oldest expired events, up to the command's size limits, or `None` if no
 /// event has expired. Events are sorted by acceptance time, so the scan stops at the first event that has not expired.
-pub fn find_expired(
+pub fn plan_expired_event_drop(
     read: &dyn StoreReader,
     tenant_retention: &TenantRetention,
     now: Timestamp,
@@ -46,7 +46,7 @@ pub fn find_expired(
             seq: event_key.seq,
         };
         let event = decode_event(id, bytes::Bytes::copy_from_slice(value))
-            .map_err(|error| unreadable_error(EventKey::TABLE, key, &error))?;
+            .map_err(|error| undecodable_row_error(EventKey::TABLE, key, &error))?;
         let event_destinations = &event.new.destinations;
         let added = event_destinations
             .iter()

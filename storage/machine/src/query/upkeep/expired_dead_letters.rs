@@ -20,7 +20,7 @@ use crate::tables;
 /// The index is keyed by the day on which the default retention would end. The scan therefore also reaches unexpired
 /// rows of tenants with a longer retention, and every call skips those rows with one seek per tenant and day. On a day
 /// on which only some dead letters have expired, the scan needs one seek for each destination that has unexpired ones.
-pub fn find_expired(
+pub fn plan_dead_letter_expiry(
     read: &dyn StoreReader,
     retentions: &[TenantRetention],
     now: Timestamp,
@@ -189,7 +189,7 @@ mod tests {
             seen: Cell::new(0),
         };
 
-        let commands = find_expired(&read, &[], now).unwrap();
+        let commands = plan_dead_letter_expiry(&read, &[], now).unwrap();
 
         assert_eq!(commands[0].letters.len(), 30);
         assert!(commands[0].letters.iter().all(|letter| letter.died <= cutoff));

@@ -36,7 +36,7 @@ pub struct FailingDestination {
 }
 
 /// Returns all destinations that should be disabled at `now`.
-pub fn find_to_disable(
+pub fn find_destinations_to_disable(
     read: &dyn StoreReader,
     now: Timestamp,
 ) -> Result<Vec<FailingDestination>, StoreError> {
@@ -71,7 +71,7 @@ pub fn find_to_disable(
             .filter(|destination| destination.state == DestinationState::Active)
             .and_then(|destination| destination.spec.effective_disable_after());
         if let Some(after) = after.filter(|after| since <= now.minus(*after))
-            && has_failed_throughout(read, &destination_key, now.minus(after), now)?
+            && has_failure_in_every_interval(read, &destination_key, now.minus(after), now)?
         {
             found.push(FailingDestination {
                 partition: key.partition,
@@ -88,7 +88,7 @@ pub fn find_to_disable(
 
 /// Splits the time from `since` to `until` into `INTERVALS` intervals, and returns whether the destination had a failed
 /// attempt in each.
-fn has_failed_throughout(
+fn has_failure_in_every_interval(
     read: &dyn StoreReader,
     destination_key: &DestinationKey,
     since: Timestamp,
@@ -100,7 +100,7 @@ fn has_failed_throughout(
     };
     let length = (until.since(since).0 / INTERVALS).max(1);
     let mut next = 0;
-    stats::scan_minutes(read, scope, since, until, |minute| {
+    stats::scan_minute_counters(read, scope, since, until, |minute| {
         let part = minute.starts_at.since(since).0 / length;
         if minute.counts.failed > 0 && part == next {
             next += 1;

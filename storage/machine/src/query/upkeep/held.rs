@@ -24,7 +24,7 @@ const FAILURE_MESSAGE: &str =
 ///
 /// Each command covers one destination, and records a failed attempt for each delivery as if `node` had made it. The
 /// commands cover at most [`limits::COMMAND_ATTEMPTS_MAX`] deliveries in total, so more may remain.
-pub fn find_expired(
+pub fn plan_held_delivery_dead_letters(
     read: &dyn StoreReader,
     retentions: &[TenantRetention],
     now: Timestamp,

@@ -11,7 +11,7 @@ use crate::tables;
 
 /// The state of the backfill.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum IndexingState {
+pub enum AttemptIndexBackfillState {
     /// The cluster still uses a data format that does not have this index.
     NotYet,
     /// The backfill is incomplete, and this is its next step.
@@ -21,15 +21,15 @@ pub enum IndexingState {
 }
 
 /// Returns the state of the backfill, with its next step if there is one.
-pub fn next_step(read: &dyn StoreReader) -> Result<IndexingState, StoreError> {
+pub fn next_index_backfill_step(read: &dyn StoreReader) -> Result<AttemptIndexBackfillState, StoreError> {
     if format::current(read)? < FORMAT_V2 {
-        return Ok(IndexingState::NotYet);
+        return Ok(AttemptIndexBackfillState::NotYet);
     }
     let coverage = tables::get(read, &IndexCoverageKey {})?.unwrap_or_default();
     if coverage.attempts_done {
-        return Ok(IndexingState::Done);
+        return Ok(AttemptIndexBackfillState::Done);
     }
-    Ok(IndexingState::Step(IndexAttempts {
+    Ok(AttemptIndexBackfillState::Step(IndexAttempts {
         from: coverage.attempts_from,
         read_max: u32::try_from(limits::JOB_STEP_READ_MAX).unwrap_or(u32::MAX),
     }))

@@ -22,7 +22,7 @@ pub struct ScanCursor {
 
 /// The result of one step of the search.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RequestScan {
+pub struct ExpiredRequestScanResult {
     /// The command that deletes the expired rows, if there are any.
     pub command: Option<DropRequests>,
     /// Where the search continues, or `None` if it is complete.
@@ -35,7 +35,7 @@ pub fn scan_expired(
     cursor: &ScanCursor,
     limit: usize,
     now: Timestamp,
-) -> Result<RequestScan, StoreError> {
+) -> Result<ExpiredRequestScanResult, StoreError> {
     let is_expired = |at| retention::is_request_expired(at, now);
     let scan = match cursor.table {
         0 => scan_table::<ReplayKey>(read, cursor, limit, |key, replay| {
@@ -70,10 +70,10 @@ pub fn scan_expired(
     let command = scan
         .found
         .map(|(partition, rows)| DropRequests { partition, rows });
-    Ok(RequestScan { command, next })
+    Ok(ExpiredRequestScanResult { command, next })
 }
 
-struct TableScan {
+struct ExpiredRowsPage {
     /// The expired rows, which all belong to one partition.
     found: Option<(Partition, Vec<RequestRow>)>,
     /// The last examined key, if the step ended before the end of the table.
@@ -85,7 +85,7 @@ fn scan_table<K: RowKey>(
     cursor: &ScanCursor,
     limit: usize,
     expired_row: impl Fn(&K, &K::Value) -> Result<Option<(Partition, RequestRow)>, StoreError>,
-) -> Result<TableScan, StoreError> {
+) -> Result<ExpiredRowsPage, StoreError> {
     let mut found: Option<(Partition, Vec<RequestRow>)> = None;
     let mut scanned = 0;
     let mut last = cursor.after.clone();
@@ -107,7 +107,7 @@ fn scan_table<K: RowKey>(
         cut = scanned >= limit;
         Ok(tables::continue_if(!cut))
     })?;
-    Ok(TableScan {
+    Ok(ExpiredRowsPage {
         found,
         next: last.filter(|_| cut),
     })

@@ -19,7 +19,7 @@ use crate::tables::retained::RetainedEvent;
 
 /// The result of examining some of a tenant's retained events.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RetainedScan {
+pub struct RetainedEventScanResult {
     /// The command that deletes the events or payloads that are no longer needed, or `None` if all are still needed.
     pub command: Option<DropRetained>,
     /// The position after which the next call continues, or `None` if no events remain.
@@ -28,13 +28,13 @@ pub struct RetainedScan {
 
 /// Examines up to `limit` of a tenant's events that were kept past their retention, starting after `after`. It reads
 /// one row per delivery. An event's own row is read only if the event or its payload can be deleted.
-pub fn scan_retained(
+pub fn scan_retained_events(
     read: &dyn StoreReader,
     tenant_retention: &TenantRetention,
     after: Option<EventSeq>,
     limit: usize,
     now: Timestamp,
-) -> Result<RetainedScan, StoreError> {
+) -> Result<RetainedEventScanResult, StoreError> {
     let tenant_range = KeyRange::prefix(&prefix(&[&tenant_retention.partition, &tenant_retention.tenant]));
     let after = after.map(|seq| prefix(&[&tenant_retention.partition, &tenant_retention.tenant, &seq]));
     let rows = tables::read_rows::<RetainedEventKey>(
@@ -63,7 +63,7 @@ pub fn scan_retained(
                     && bytes <= limits::UPKEEP_BYTES_MAX);
             if !fits {
                 // The command is full. Return a cursor that makes the next call start with this event.
-                return Ok(RetainedScan {
+                return Ok(RetainedEventScanResult {
                     command: drop_command_if_any(read, tenant_retention, events)?,
                     next: last,
                 });
@@ -72,7 +72,7 @@ pub fn scan_retained(
         }
         last = Some(key.seq);
     }
-    Ok(RetainedScan {
+    Ok(RetainedEventScanResult {
         command: drop_command_if_any(read, tenant_retention, events)?,
         next,
     })
@@ -89,7 +89,10 @@ fn event_bytes(read: &dyn StoreReader, key: &RetainedEventKey) -> Result<usize, 
 }
 
 /// Counts a tenant's retained events. It reads one row for each.
-pub fn count(read: &dyn StoreReader, tenant_retention: &TenantRetention) -> Result<usize, StoreError> {
+pub fn count_retained_events(
+    read: &dyn StoreReader,
+    tenant_retention: &TenantRetention,
+) -> Result<usize, StoreError> {
     let tenant_range = KeyRange::prefix(&prefix(&[&tenant_retention.partition, &tenant_retention.tenant]));
     Ok(tables::read_rows::<RetainedEventKey>(read, tenant_range, usize::MAX)?.len())
 }

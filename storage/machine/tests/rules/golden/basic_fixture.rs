@@ -78,7 +78,7 @@ fn publish(machine: &mut TestMachine, body: &str, key: Option<&str>) {
 /// Returns the delivery keys of the event at index `event` in `machine.events`.
 fn delivery_keys(machine: &TestMachine, event: usize) -> Vec<DeliveryKey> {
     let (tenant, id) = machine.events[event];
-    let explained = query::event::explain(&machine.store, tenant, id, usize::MAX)
+    let explained = query::event::load_with_delivery_history(&machine.store, tenant, id, usize::MAX)
         .unwrap()
         .unwrap();
     explained

@@ -98,7 +98,8 @@ pub(super) fn create_dead_letter(machine: &mut TestMachine, number: usize) -> De
     let event = samples::event(&machine.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
     machine.run(samples::accept_events(&tenant, vec![event]));
     let (number_of_tenant, id) = *machine.events.last().unwrap();
-    let explained = query::event::explain(&machine.store, number_of_tenant, id, usize::MAX).unwrap();
+    let explained =
+        query::event::load_with_delivery_history(&machine.store, number_of_tenant, id, usize::MAX).unwrap();
     let key = explained.unwrap().deliveries[0].key;
     let cause = [Cause::Auth, Cause::Missing][number % 2];
     let outcome = samples::failed_outcome(FailureClass::Permanent, cause);

@@ -147,7 +147,7 @@ fn redelivery_command_and_row_encoding_is_stable() {
     let mut read_back = MemoryStore::default();
     read_back.commit(&WriteSet(changes));
     assert_eq!(digest(&read_back).unwrap(), digest(&machine.store).unwrap());
-    assert_eq!(query::clock(&read_back).unwrap(), machine.clock());
+    assert_eq!(query::cluster_time(&read_back).unwrap(), machine.clock());
 }
 
 #[test]

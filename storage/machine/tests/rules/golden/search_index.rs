@@ -3,7 +3,7 @@
 use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::command::{Command, RaiseFormat};
 use pushrail_machine::query;
-use pushrail_machine::query::upkeep::index::{self, IndexingState};
+use pushrail_machine::query::upkeep::index::{self, AttemptIndexBackfillState};
 use pushrail_machine::store::Table;
 use pushrail_model::format::FORMAT_V2;
 use pushrail_model::outcome::{Cause, FailureClass};
@@ -37,7 +37,7 @@ fn machine_with_search_index() -> TestMachine {
     let lost = event(&machine, "user.lost", None);
     machine.run(samples::accept_events(&acme, vec![paid, lost]));
     let (tenant, id) = machine.events[0];
-    let explained = query::event::explain(&machine.store, tenant, id, 1)
+    let explained = query::event::load_with_delivery_history(&machine.store, tenant, id, 1)
         .unwrap()
         .unwrap();
     let mut attempt = samples::attempt(
@@ -49,7 +49,7 @@ fn machine_with_search_index() -> TestMachine {
     );
     attempt.observed.status = Some(401);
     machine.run(samples::record_attempts(vec![attempt]));
-    if let IndexingState::Step(step) = index::next_step(&machine.store).unwrap() {
+    if let AttemptIndexBackfillState::Step(step) = index::next_index_backfill_step(&machine.store).unwrap() {
         machine.run(Command::IndexAttempts(step));
     }
     machine
@@ -63,7 +63,10 @@ fn index_rows_are_stable_and_expire_with_event() {
         assert_golden(&format!("searched-table-{table:?}.bin").to_lowercase(), &actual);
         assert!(!actual.is_empty(), "{table:?} has a row");
     }
-    assert_eq!(index::next_step(&machine.store).unwrap(), IndexingState::Done);
+    assert_eq!(
+        index::next_index_backfill_step(&machine.store).unwrap(),
+        AttemptIndexBackfillState::Done
+    );
 
     for _ in 0..2 {
         machine.time = machine.time.plus(Span(100 * Span::DAY.0));

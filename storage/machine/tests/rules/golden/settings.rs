@@ -57,7 +57,7 @@ fn publish(machine: &mut TestMachine) -> DeliveryKey {
     let event = samples::event(&machine.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
     machine.run(samples::accept_events(&tenant, vec![event]));
     let (tenant, id) = *machine.events.last().unwrap();
-    let explained = query::event::explain(&machine.store, tenant, id, usize::MAX)
+    let explained = query::event::load_with_delivery_history(&machine.store, tenant, id, usize::MAX)
         .unwrap()
         .unwrap();
     explained.deliveries[0].key

@@ -9,7 +9,7 @@ use pushrail_machine::command::{
     DropBuckets, IndexAttempts, MoveKind, RaiseFormat, ReleaseShards, SetDestinationState, SetJobState,
     StartJob, StartReplay,
 };
-use pushrail_machine::query::upkeep::index::{self, IndexingState};
+use pushrail_machine::query::upkeep::index::{self, AttemptIndexBackfillState};
 use pushrail_machine::query::upkeep::retained;
 use pushrail_machine::{ApplyResult, query};
 use pushrail_model::attempt::Attempt;
@@ -233,7 +233,7 @@ impl CommandGenerator {
         if op.b > 128 {
             pick(&["", "o1", "o2"], op.c).clone_into(&mut event.details.ordering_key);
         }
-        if query::format(&self.machine.store).unwrap() >= FORMAT_V2 {
+        if query::data_format(&self.machine.store).unwrap() >= FORMAT_V2 {
             let order = ("order".to_owned(), (op.d % 4).to_string());
             event.details.attributes.extend((op.a > 99).then_some(order));
         }
@@ -260,7 +260,7 @@ impl CommandGenerator {
         let permanent = || samples::failed_outcome(FailureClass::Permanent, Cause::Auth);
         let (outcome, verdict) = match op.c % 8 {
             0 | 1 => (Outcome::Delivered, Verdict::Settle),
-            3 | 5 if op.d > 160 && query::format(&self.machine.store).unwrap() >= FORMAT_V3 => {
+            3 | 5 if op.d > 160 && query::data_format(&self.machine.store).unwrap() >= FORMAT_V3 => {
                 (permanent(), Verdict::Exclude)
             }
             2 | 3 => (transient(), retry(Span::from_secs(5), Span::DAY)),
@@ -454,7 +454,7 @@ impl CommandGenerator {
     }
 
     fn count_causes(&mut self, op: RandomOp) {
-        let from = query::dead_letters::counting_cursor(&self.machine.store).unwrap();
+        let from = query::dead_letters::cause_count_backfill_cursor(&self.machine.store).unwrap();
         self.gathered.push(Command::CountCauses(CountCauses {
             from: from.unwrap_or_default(),
             read_max: u32::from(op.a % 3) + 1,
@@ -463,12 +463,14 @@ impl CommandGenerator {
 
     /// Raises the data format, or runs one step of the index backfill.
     fn advance_indexing(&mut self, op: RandomOp) {
-        match index::next_step(&self.machine.store).unwrap() {
-            IndexingState::Step(step) => self.gathered.push(Command::IndexAttempts(IndexAttempts {
-                read_max: u32::from(op.a % 5) + 1,
-                ..step
-            })),
-            IndexingState::NotYet | IndexingState::Done => {
+        match index::next_index_backfill_step(&self.machine.store).unwrap() {
+            AttemptIndexBackfillState::Step(step) => {
+                self.gathered.push(Command::IndexAttempts(IndexAttempts {
+                    read_max: u32::from(op.a % 5) + 1,
+                    ..step
+                }))
+            }
+            AttemptIndexBackfillState::NotYet | AttemptIndexBackfillState::Done => {
                 self.gathered
                     .push(Command::RaiseFormat(RaiseFormat { format: FORMAT_V2 }));
             }

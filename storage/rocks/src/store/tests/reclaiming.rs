@@ -33,7 +33,7 @@ fn disk_usage_mib(store: &RocksStore) -> u64 {
 
 fn compact(store: &RocksStore, column_family: TableFamily, available_bytes: u64) -> ReclaimOutcome {
     store
-        .compact_deleted(column_family, store.sequence(), available_bytes)
+        .compact_deleted(column_family, store.last_commit_sequence(), available_bytes)
         .unwrap()
 }
 
@@ -43,7 +43,7 @@ fn table_files_shrink_when_space_allows() {
         let (_dir, store) = temp_store();
         let (column_family, _) = family_and_prefix(table);
         write_table_file(&store, table, 0, 256);
-        assert!(!store.has_deletions(column_family));
+        assert!(!store.has_uncompacted_deletions(column_family));
 
         delete_tenant_rows(&store, table, 3);
 
@@ -51,9 +51,9 @@ fn table_files_shrink_when_space_allows() {
             compact(&store, column_family, 2 * MIB),
             ReclaimOutcome::InsufficientSpace
         );
-        assert!(store.has_deletions(column_family));
+        assert!(store.has_uncompacted_deletions(column_family));
         assert_eq!(compact(&store, column_family, 3 * MIB), ReclaimOutcome::Done);
-        assert!(!store.has_deletions(column_family));
+        assert!(!store.has_uncompacted_deletions(column_family));
         assert_eq!((disk_usage_mib(&store), all_rows(&store, table).len()), (1, 4096));
     }
 }
@@ -102,7 +102,7 @@ fn deletions_before_restart_are_compacted() {
 
     let store = open(&dir.path().join("db"));
 
-    assert!(store.has_deletions(TableFamily::Events));
+    assert!(store.has_uncompacted_deletions(TableFamily::Events));
     assert_eq!(
         compact(&store, TableFamily::Events, 2 * MIB),
         ReclaimOutcome::Done
@@ -117,5 +117,5 @@ fn stripped_payload_counts_as_deletion() {
 
     store.commit(&WriteSet(rows), &[]).unwrap();
 
-    assert!(store.has_deletions(TableFamily::Events));
+    assert!(store.has_uncompacted_deletions(TableFamily::Events));
 }

@@ -33,13 +33,13 @@ fn rewrite_purges_old_rows_after_views_close() {
     let view = store.view();
     let erased = (0..2).flat_map(|key| TABLES.map(|table| put(table, [key], "")));
     store.commit(&WriteSet(erased.collect()), &[]).unwrap();
-    let replaced = store.rewrite(&TABLES).unwrap();
-    assert!(store.has_view_before(store.sequence()).unwrap());
+    let replaced = store.rewrite_table_files(&TABLES).unwrap();
+    assert!(store.has_open_view_before(store.last_commit_sequence()).unwrap());
     assert!(is_on_disk(&store, 0, &replaced) && is_on_disk(&store, 1, &replaced));
 
     drop(view);
-    assert!(!store.has_view_before(store.sequence()).unwrap());
-    let replaced = store.rewrite(&TABLES).unwrap();
+    assert!(!store.has_open_view_before(store.last_commit_sequence()).unwrap());
+    let replaced = store.rewrite_table_files(&TABLES).unwrap();
 
     drop(store);
     assert!(replaced.iter().all(|path| !path.exists()));
@@ -59,7 +59,7 @@ fn cancelled_rewrite_fails_without_data_loss() {
     store.flush().unwrap();
 
     std::thread::scope(|scope| {
-        scope.spawn(|| while store.rewrite(&TABLES).is_ok() {});
+        scope.spawn(|| while store.rewrite_table_files(&TABLES).is_ok() {});
         while store.properties().unwrap().background_jobs == 0 {
             std::thread::yield_now();
         }

@@ -38,7 +38,10 @@ fn views_are_isolated_from_cache_updates() {
                 map.get(table, &key).unwrap(),
                 "{round}"
             );
-            assert_eq!(view.meta(b"round").unwrap().unwrap(), round.to_string());
+            assert_eq!(
+                view.read_metadata_row(b"round").unwrap().unwrap(),
+                round.to_string()
+            );
         }
     }
 }
