@@ -16,7 +16,7 @@ use crate::http::preview::{RequestPreview, ResponseHead};
 use crate::net::OutboundNetwork;
 use crate::settings::values::{FieldValues, ValidatedConfig};
 use crate::settings::{Credential, InvalidField};
-use crate::spec::{AdapterSpec, BatchLimits, KeylessFields};
+use crate::spec::{AdapterSpec, BatchLimits, KeylessAuthFields};
 use crate::webhooks::overrides::RequestOverrides;
 
 /// The attempt log's message when the destination already had an event with this id. The attempt counts as delivered,
@@ -63,8 +63,8 @@ pub trait Adapter: Send + Sync {
     }
 
     /// Returns the fields that are offered differently while the cluster's issuer is off.
-    fn keyless_fields(&self) -> KeylessFields {
-        KeylessFields::default()
+    fn keyless_fields(&self) -> KeylessAuthFields {
+        KeylessAuthFields::default()
     }
 
     /// Returns the fields that need data format 3, such as `settings.mandatory`. Older nodes support only format 2 and
@@ -145,7 +145,7 @@ impl OutgoingEvent<'_> {
     }
 
     /// Returns when the event occurred: the time that the publisher gave, or else the time of acceptance.
-    pub fn time(&self) -> Timestamp {
+    pub fn occurred_at(&self) -> Timestamp {
         self.details.time.unwrap_or(self.created)
     }
 }
@@ -186,7 +186,7 @@ impl SendResult {
     pub fn from_fault(fault: SendFault, detail: &str) -> Self {
         Self {
             observed: Observed {
-                detail: format_detail(detail),
+                detail: format_attempt_log_detail(detail),
                 ..Observed::default()
             },
             fault: Some(fault),
@@ -196,14 +196,14 @@ impl SendResult {
 
     /// Returns the reply for the event at this index of the batch.
     #[must_use]
-    pub fn for_event(&self, index: usize) -> Self {
+    pub fn for_event_at_index(&self, index: usize) -> Self {
         let mut reply = Self {
             events: Vec::new(),
             ..self.clone()
         };
         if let Some(event) = self.events.get(index) {
             reply.fault.clone_from(&event.fault);
-            reply.observed.detail = format_detail(&event.detail);
+            reply.observed.detail = format_attempt_log_detail(&event.detail);
         }
         reply
     }
@@ -268,7 +268,7 @@ pub enum SendFault {
 }
 
 /// Formats a message for the attempt log: one line of at most [`limits::DETAIL_BYTES_MAX`], without control characters.
-pub(crate) fn format_detail(message: &str) -> String {
+pub(crate) fn format_attempt_log_detail(message: &str) -> String {
     let mut detail = String::new();
     for character in message.chars() {
         let character = if character.is_control() { ' ' } else { character };
@@ -286,7 +286,7 @@ mod tests {
 
     #[test]
     fn detail_is_one_bounded_line() {
-        let detail = format_detail(&format!("a\r\nb{}", "ä".repeat(limits::DETAIL_BYTES_MAX)));
+        let detail = format_attempt_log_detail(&format!("a\r\nb{}", "ä".repeat(limits::DETAIL_BYTES_MAX)));
 
         assert!(detail.starts_with("a  bä"));
         assert!(detail.len() <= limits::DETAIL_BYTES_MAX);

@@ -10,7 +10,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use crate::adapter::OutgoingEvent;
 use crate::settings::selector::FORMAT;
 use crate::settings::value_type::ValueType;
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 
 pub mod amplitude;
 pub mod mixpanel;
@@ -19,14 +19,14 @@ pub mod segment;
 const USER: FieldSpec = FieldSpec {
     name: "user",
     form: ValueType::Text(FORMAT),
-    presence: FieldPresence::Default("attribute.user_id"),
+    presence: FieldRequirement::Default("attribute.user_id"),
     docs: "The attribute or payload field that contains the user's id.",
     example: "payload.customer.id",
 };
 const DEVICE: FieldSpec = FieldSpec {
     name: "device",
     form: ValueType::Text(FORMAT),
-    presence: FieldPresence::Default("attribute.device_id"),
+    presence: FieldRequirement::Default("attribute.device_id"),
     docs: "The attribute or payload field that contains the device id, which the analytics service's client library \
          assigns to a device or browser. The id links Pushrail's events to other activity on that device.",
     example: "payload.visitor",

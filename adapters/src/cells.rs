@@ -167,7 +167,7 @@ fn type_mismatch_error(column: &str, path: &PayloadPath, declared: &str, reason:
 }
 
 /// Splits a type such as `DECIMAL(10, 2) unsigned` into its lower-case words, `decimal unsigned`, and its numbers.
-pub(crate) fn split_type(declared: &str) -> (String, Vec<i32>) {
+pub(crate) fn split_type_name_and_arguments(declared: &str) -> (String, Vec<i32>) {
     let (name, rest) = declared.split_once('(').unwrap_or((declared, ""));
     let (arguments, suffix) = rest.rsplit_once(')').unwrap_or_default();
     let numbers = arguments
@@ -242,13 +242,13 @@ impl ColumnKind {
             },
             Self::Number(numeric) => match found {
                 PayloadValue::Boolean(flag) => numeric
-                    .convert(if *flag { "1" } else { "0" })
+                    .convert_number(if *flag { "1" } else { "0" })
                     .map(CellValue::Text),
                 PayloadValue::Text(_) | PayloadValue::Number(_) | PayloadValue::Json(_) => {
-                    numeric.convert(text).map(CellValue::Text)
+                    numeric.convert_number(text).map(CellValue::Text)
                 }
             },
-            Self::Time(time_type) => time_type.convert(text),
+            Self::Time(time_type) => time_type.convert_time(text),
             Self::Json => Ok(CellValue::Text(found.to_json().into_owned())),
             Self::Object => Ok(CellValue::Json(container(&['{'], "an object")?.to_owned())),
             Self::Array => Ok(CellValue::Json(container(&['['], "an array")?.to_owned())),
@@ -256,7 +256,7 @@ impl ColumnKind {
                 container(&['{', '['], "an object or an array")?.to_owned(),
             )),
             Self::List(inner) => {
-                let elements: Vec<&RawValue> = parse_children(container(&['['], "an array")?)?;
+                let elements: Vec<&RawValue> = parse_array_or_object(container(&['['], "an array")?)?;
                 let elements = elements.into_iter().map(|element| inner.convert_element(element));
                 Ok(CellValue::Json(format!(
                     "[{}]",
@@ -264,7 +264,8 @@ impl ColumnKind {
                 )))
             }
             Self::Map(inner) => {
-                let members: BTreeMap<String, &RawValue> = parse_children(container(&['{'], "an object")?)?;
+                let members: BTreeMap<String, &RawValue> =
+                    parse_array_or_object(container(&['{'], "an object")?)?;
                 let members = (members.into_iter()).map(|(key, value)| {
                     inner
                         .convert_element(value)
@@ -297,7 +298,7 @@ impl ColumnKind {
 }
 
 /// Parses one level of an array or an object.
-fn parse_children<'a, T: serde::Deserialize<'a>>(container: &'a str) -> Result<T, String> {
+fn parse_array_or_object<'a, T: serde::Deserialize<'a>>(container: &'a str) -> Result<T, String> {
     if json::count_top_level_items(container.as_bytes()) > JSON_VALUES_MAX {
         return Err(format!("it has more than {JSON_VALUES_MAX} elements"));
     }

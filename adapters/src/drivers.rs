@@ -20,7 +20,7 @@ pub use worker::run_driver_process;
 
 /// How a node starts its driver processes.
 #[derive(Clone, Debug)]
-pub struct DriverConfig {
+pub struct DriverProcessConfig {
     /// The executable to run as a child process. It must call [`run_driver_process`] when it is started with
     /// [`WORKER_ARGUMENT`].
     pub program: PathBuf,

@@ -48,7 +48,7 @@ pub(crate) fn to_json(dispatch: &OutgoingEvent<'_>) -> Result<Vec<u8>, SendFault
 /// Like [`to_json`], but a payload with an unpaired surrogate becomes a string. Query engines such as DuckDB would
 /// otherwise reject the whole file.
 #[cfg(feature = "storage")]
-pub(crate) fn to_strict_json(dispatch: &OutgoingEvent<'_>) -> Result<Vec<u8>, SendFault> {
+pub(crate) fn to_json_without_lone_surrogates(dispatch: &OutgoingEvent<'_>) -> Result<Vec<u8>, SendFault> {
     let mut line = build_envelope(dispatch)?;
     if let (EnvelopePayload::Json(_), Ok(text)) = (&line.payload, std::str::from_utf8(&dispatch.body))
         && has_unpaired_surrogate(text)
@@ -90,7 +90,7 @@ impl<'a> EnvelopePayload<'a> {
     /// JSON. Objects and arrays are embedded under any content type, because publishers often mislabel them.
     fn with_content_type(body: &'a [u8], content_type: &str) -> Self {
         match std::str::from_utf8(body) {
-            Ok(text) if !is_json(content_type) && !text.trim_start().starts_with(['{', '[']) => {
+            Ok(text) if !is_json_content_type(content_type) && !text.trim_start().starts_with(['{', '[']) => {
                 Self::Text(text)
             }
             Ok(_) | Err(_) => Self::from_bytes(body),
@@ -102,7 +102,7 @@ fn build_envelope<'a>(dispatch: &'a OutgoingEvent<'_>) -> Result<JsonEnvelope<'a
     Ok(JsonEnvelope {
         id: &dispatch.event_id,
         event_type: dispatch.event_type,
-        time: to_datetime(dispatch.time())?.to_string(),
+        time: to_datetime(dispatch.occurred_at())?.to_string(),
         tenant: dispatch.tenant,
         content_type: dispatch.content_type,
         ordering_key: &dispatch.details.ordering_key,
@@ -111,7 +111,7 @@ fn build_envelope<'a>(dispatch: &'a OutgoingEvent<'_>) -> Result<JsonEnvelope<'a
     })
 }
 
-fn is_json(content_type: &str) -> bool {
+fn is_json_content_type(content_type: &str) -> bool {
     let media_type = content_type.split(';').next().unwrap_or_default();
     let subtype = media_type.trim().rsplit(['/', '+']).next().unwrap_or_default();
     subtype.eq_ignore_ascii_case("json")

@@ -20,11 +20,11 @@ use pushrail_model::outcome::Observed;
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::adapter::{
-    DestinationClient, EventSendResult, OutgoingEvent, SendFault, SendResult, format_detail,
+    DestinationClient, EventSendResult, OutgoingEvent, SendFault, SendResult, format_attempt_log_detail,
 };
 use crate::http::preview::{RequestPreview, ResponseHead};
 use crate::http::redact::SecretRedactor;
-use crate::net::{HttpConnections, HttpRequest, HttpResponse, SendError};
+use crate::net::{HttpConnectionPool, HttpRequest, HttpResponse, SendError};
 use crate::spec::BatchLimits;
 
 /// The `User-Agent` header of outbound requests.
@@ -94,7 +94,7 @@ pub(crate) trait HttpDestination: Send + Sync {
 /// connections.
 pub(crate) struct HttpDestinationClient<K> {
     pub(crate) kind: K,
-    pub(crate) connections: HttpConnections,
+    pub(crate) connections: HttpConnectionPool,
 }
 
 #[async_trait]
@@ -150,13 +150,14 @@ impl<K: HttpDestination> HttpDestinationClient<K> {
         let reply = match result {
             Ok((redactor, mut response)) => {
                 // Order: decompress before masking, because a secret cannot be found in a compressed body.
-                excerpt::make_readable(&mut response, self.kind.response_bytes_max());
+                excerpt::decode_body_excerpt(&mut response, self.kind.response_bytes_max());
                 body = response.excerpt.clone();
                 self.kind.redact_tokens(&mut response);
                 redactor.redact_response(&mut response);
                 let code = self.kind.error_code(&response);
                 let events = self.kind.parse_event_results(&response, events);
-                let is_foreign = code.is_none() && !self.kind.accepts_any_body() && is_web_page(&response);
+                let is_foreign =
+                    code.is_none() && !self.kind.accepts_any_body() && is_html_success_response(&response);
                 excerpt::truncate(&mut response);
                 let mut reply = to_send_result(
                     response,
@@ -197,7 +198,7 @@ impl<K: HttpDestination> HttpDestinationClient<K> {
 }
 
 /// Returns whether a 2xx response has an HTML body, as a proxy's maintenance or sign-in page does.
-fn is_web_page(response: &HttpResponse) -> bool {
+fn is_html_success_response(response: &HttpResponse) -> bool {
     let body = response.excerpt.trim_ascii_start();
     let starts_with = |tag: &[u8]| {
         body.get(..tag.len())
@@ -218,7 +219,7 @@ fn to_send_result(response: HttpResponse, code: Option<String>, now: Option<Time
     let delivered = response.status.is_success() && code.is_none();
     let detail = match (&code, delivered) {
         (_, true) => String::new(),
-        (Some(code), false) => format_detail(&format!(
+        (Some(code), false) => format_attempt_log_detail(&format!(
             "the receiver responded with {}: {code}",
             response.status
         )),

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use crate::adapter::{Adapter, DestinationClient, OutgoingEvent, SendFault, SendResult};
 use crate::http::preview::RequestPreview;
 use crate::http::redact::SecretRedactor;
-use crate::rules::Condition;
+use crate::rules::RuleCondition;
 use crate::settings::value_type::ValueType;
 use crate::settings::values::FieldValues;
 use crate::spec::{AdapterSpec, BatchLimits};
@@ -68,7 +68,9 @@ impl RedactingClient {
         if let Some(SendFault::Code(code) | SendFault::EventCode(code)) = fault {
             // Do not mask a code that a rule lists, because the rule would then no longer match it.
             let mut rules = self.spec.rules();
-            if !rules.any(|rule| matches!(rule.condition, Condition::Code(known) if known == code.as_str())) {
+            if !rules
+                .any(|rule| matches!(rule.condition, RuleCondition::Code(known) if known == code.as_str()))
+            {
                 self.mask_text(code);
             }
         }

@@ -34,7 +34,7 @@ use tokio::time::{Instant, timeout_at};
 use url::Url;
 
 use crate::adapter::SendFault;
-use crate::drivers::DriverConfig;
+use crate::drivers::DriverProcessConfig;
 use crate::drivers::placement::DriverPool;
 use crate::fair_share::FairShareLimiter;
 use crate::http::endpoint;
@@ -50,11 +50,11 @@ use crate::net::reachability::{ConnectionObserver, Reachability};
 use crate::net::relay::DriverRelay;
 use crate::net::relay::calls::RelayClient;
 use crate::net::resolver::{GuardedResolver, ResolveError};
-use crate::net::silent::SilentAddresses;
+use crate::net::silent::UnresponsiveAddresses;
 use crate::net::stream::StreamConnector;
 use crate::net::trust::tls_config;
 
-pub use crate::net::resolver::{AddressSource, NameSource};
+pub use crate::net::resolver::{AddressSource, DnsSource};
 
 /// How much of a response is read beyond the excerpt so that its connection can be reused. If the response is longer,
 /// the connection is closed.
@@ -75,7 +75,7 @@ pub struct NetConfig {
     /// The time limit for a whole exchange.
     pub total_timeout: Duration,
     /// How host names are resolved.
-    pub names: NameSource,
+    pub names: DnsSource,
     /// DER-encoded certificates that are trusted in addition to the public authorities. Each is the certificate of a
     /// private authority or a receiver's own certificate.
     pub extra_roots: Vec<Vec<u8>>,
@@ -83,7 +83,7 @@ pub struct NetConfig {
     pub proxy: Option<EgressProxy>,
     /// The configuration of the child processes for [third-party drivers](crate::drivers). If it is `None`, the drivers
     /// run unconfined in this process.
-    pub drivers: Option<DriverConfig>,
+    pub drivers: Option<DriverProcessConfig>,
 }
 
 impl Default for NetConfig {
@@ -93,7 +93,7 @@ impl Default for NetConfig {
             refused_networks: Vec::new(),
             connect_timeout: Duration::from_secs(5),
             total_timeout: Duration::from_secs(20),
-            names: NameSource::System,
+            names: DnsSource::System,
             extra_roots: Vec::new(),
             proxy: None,
             drivers: None,
@@ -127,7 +127,7 @@ pub struct OutboundNetwork {
 
 /// The HTTP connections of one `DestinationClient` (a configured destination). Destinations do not share connections,
 /// so a receiver that hangs delays only its own requests. Dropping this closes the connections that are not in use.
-pub(crate) struct HttpConnections {
+pub(crate) struct HttpConnectionPool {
     client: PooledHttpClient,
     total_timeout: Duration,
 }
@@ -162,7 +162,7 @@ pub(crate) struct SendError {
 impl OutboundNetwork {
     /// Sets up the resolver, the address guard and TLS, without connecting.
     pub fn new(config: NetConfig) -> Result<Self, NetError> {
-        Self::with_pool_limit(open_files::idle_http_max(), config)
+        Self::with_pool_limit(open_files::idle_http_connections_max(), config)
     }
 
     /// Like `new`, but stops pooling HTTP connections once `pooled_max` of them are open. Tests use this to set a low
@@ -175,7 +175,7 @@ impl OutboundNetwork {
             proxy: config.proxy,
             limit: config.connect_timeout,
             tcp_user_timeout: config.total_timeout,
-            silent: SilentAddresses::default(),
+            silent: UnresponsiveAddresses::default(),
             observer: None,
         };
         let tls = tls_config(config.extra_roots.clone()).map_err(NetError::Tls)?;
@@ -252,7 +252,7 @@ impl OutboundNetwork {
 
     /// Returns a copy for one tenant's destinations, which get their tokens for keyless access from `identity`.
     #[must_use]
-    pub fn with_identity(&self, identity: Arc<dyn TenantTokenIssuer>) -> Self {
+    pub fn with_token_issuer(&self, identity: Arc<dyn TenantTokenIssuer>) -> Self {
         Self {
             identity: Some(identity),
             ..self.clone()
@@ -261,7 +261,7 @@ impl OutboundNetwork {
 
     /// Returns a copy that reports each new connection to `observer`.
     #[must_use]
-    pub fn with_observer(mut self, observer: ConnectionObserver) -> Self {
+    pub fn with_connection_observer(mut self, observer: ConnectionObserver) -> Self {
         self.streams.tcp_connector.observer = Some(observer);
         self.connector = self
             .connector
@@ -276,7 +276,7 @@ impl OutboundNetwork {
     }
 
     /// Returns the tenant's identity. There is none if a destination is opened only to validate it.
-    pub(crate) fn identity(&self) -> Option<Arc<dyn TenantTokenIssuer>> {
+    pub(crate) fn token_issuer(&self) -> Option<Arc<dyn TenantTokenIssuer>> {
         self.identity.clone()
     }
 
@@ -290,13 +290,13 @@ impl OutboundNetwork {
 
     /// Returns the relay (a local proxy) through which one destination's third-party driver connects. The relay applies
     /// the address guard and the node's proxy setting to the driver's connections.
-    pub(crate) fn relay(&self) -> RelayClient {
+    pub(crate) fn driver_relay_client(&self) -> RelayClient {
         let own = || RelayClient(Arc::new(DriverRelay::new(self.stream_connector(), "", || {})));
         self.parent.clone().unwrap_or_else(own)
     }
 
     /// Returns the driver processes, unless drivers run in this process.
-    pub(crate) fn drivers(&self) -> Option<Arc<DriverPool>> {
+    pub(crate) fn driver_pool(&self) -> Option<Arc<DriverPool>> {
         self.drivers.clone()
     }
 
@@ -306,15 +306,15 @@ impl OutboundNetwork {
     }
 
     /// Creates the HTTP connection pool for one `DestinationClient` (a configured destination).
-    pub(crate) fn new_http_connections(&self) -> HttpConnections {
-        HttpConnections {
+    pub(crate) fn new_http_connection_pool(&self) -> HttpConnectionPool {
+        HttpConnectionPool {
             client: PooledHttpClient::new(self.connector.for_new_destination()),
             total_timeout: self.total_timeout,
         }
     }
 }
 
-impl HttpConnections {
+impl HttpConnectionPool {
     /// Sends a request and reads its response within the time limits. Once the headers have arrived, the response is
     /// returned even if reading its body fails. The body is kept up to the excerpt limit or `needed` bytes, whichever
     /// is larger.
@@ -366,7 +366,7 @@ async fn read_response(response: RawResponse, deadline: Instant, needed: usize) 
     let remote = remote
         .map(|RemoteAddress(remote)| remote.clone())
         .unwrap_or_default();
-    let keep = excerpt::bytes_max(status).max(needed);
+    let keep = excerpt::excerpt_bytes_max(status).max(needed);
 
     let deadline = deadline.min(Instant::now() + BODY_TIME_MAX);
     let mut excerpt = BytesMut::new();

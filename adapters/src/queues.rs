@@ -4,7 +4,7 @@ use tokio::time::Instant;
 use url::Url;
 
 use crate::settings::value_type::ValueType;
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 
 pub mod kafka;
 pub mod nats;
@@ -20,7 +20,7 @@ const RESERVED_PREFIX: &str = "attribute~";
 const CONTENT: FieldSpec = FieldSpec {
     name: "content",
     form: ValueType::Choice(&["payload", "envelope"]),
-    presence: FieldPresence::Default("payload"),
+    presence: FieldRequirement::Default("payload"),
     docs: "The message's body. `payload` sends the payload, byte for byte. `envelope` sends a line of JSON with the \
            payload and the event's id, type, time, tenant and attributes.",
     example: "envelope",
@@ -28,7 +28,7 @@ const CONTENT: FieldSpec = FieldSpec {
 
 /// Yields each server with a deadline for its login. Each gets an equal share of the remaining time, so a server that
 /// hangs leaves time for the next.
-fn servers_with_deadlines(servers: &[Url], until: Instant) -> impl Iterator<Item = (&Url, Instant)> {
+fn servers_with_login_deadlines(servers: &[Url], until: Instant) -> impl Iterator<Item = (&Url, Instant)> {
     let remaining = (1..=u32::try_from(servers.len()).unwrap_or(u32::MAX)).rev();
     servers.iter().zip(remaining).map(move |(server, remaining)| {
         let now = Instant::now();

@@ -8,8 +8,8 @@ use pushrail_model::destination::DestinationSpec;
 use serde_json::{Map, Value};
 
 use crate::adapter::{Adapter, DestinationClient};
-use crate::auth::credential_fallback::CredentialFallback;
-use crate::drivers::client::DriverClient;
+use crate::auth::credential_fallback::CredentialFallbackClient;
+use crate::drivers::client::DriverProcessClient;
 use crate::masked::{self, RedactingClient};
 use crate::net::OutboundNetwork;
 use crate::net::client_certificate::{self, ClientCertificate, alerts};
@@ -18,7 +18,7 @@ use crate::settings::columns;
 use crate::settings::value_type::ValueType;
 use crate::settings::values::{self, FieldValues, ValidatedConfig};
 use crate::settings::{Credential, InvalidField, Settings};
-use crate::spec::{AdapterSpec, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, DestinationFamily, FieldRequirement, FieldSpec};
 
 static ALL: &[&dyn Adapter] = &[
     &crate::webhooks::webhook::Webhook,
@@ -69,7 +69,7 @@ pub fn find_adapter(kind: &str) -> Option<&'static dyn Adapter> {
 
 /// Validates a destination and creates the `DestinationClient` that sends its events, without any I/O. The error lists
 /// every invalid field.
-pub fn open(
+pub fn open_destination_client(
     spec: &DestinationSpec,
     net: &OutboundNetwork,
 ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
@@ -86,7 +86,7 @@ pub fn open_with_previous_credentials(
     let declared = adapter.spec();
     let settings = Settings::parse(&spec.settings).map_err(|invalid| vec![invalid]);
     let settings =
-        settings.and_then(|input| values::validate("settings", declared.settings, input.as_object()));
+        settings.and_then(|input| values::validate_fields("settings", declared.settings, input.as_object()));
     let credential = validate_credential(declared, &spec.credential);
     let stored_previous = previous;
     let previous = previous
@@ -116,7 +116,8 @@ pub fn open_with_previous_credentials(
                 let net_with_certificate =
                     certificate.map(|certificate| net.with_client_certificate(certificate));
                 let net = net_with_certificate.as_ref().unwrap_or(&net);
-                let link = DriverClient::wrap(adapter.open(&config, net)?, spec, stored, net);
+                let link =
+                    DriverProcessClient::wrap_if_driver_based(adapter.open(&config, net)?, spec, stored, net);
                 Ok::<_, Vec<InvalidField>>(alerts::with_alert_explanations(
                     link,
                     declared,
@@ -136,7 +137,7 @@ pub fn open_with_previous_credentials(
                     .into_iter()
                     .zip(stored_previous)
                     .filter_map(|(credential, stored)| open(credential, stored, Vec::new()).ok());
-                Arc::new(CredentialFallback {
+                Arc::new(CredentialFallbackClient {
                     spec: declared,
                     newest: open(credential, &spec.credential, Vec::new())?,
                     previous: previous.collect(),
@@ -153,7 +154,7 @@ pub fn open_with_previous_credentials(
 
 /// Returns the name of a field that needs data format 3, because older nodes would reject or misread it. `spec` must be
 /// a valid destination.
-pub fn format_3_field(spec: &DestinationSpec) -> Option<&'static str> {
+pub fn field_requiring_format_3(spec: &DestinationSpec) -> Option<&'static str> {
     let adapter = find_adapter(&spec.kind)?;
     let settings = Settings::parse(&spec.settings).ok()?;
     let credential = Credential::parse(&spec.credential).ok()?;
@@ -164,11 +165,11 @@ pub fn format_3_field(spec: &DestinationSpec) -> Option<&'static str> {
     };
     let fields = adapter.format_3_fields().iter().copied();
     let listed = fields.chain(["settings.forward_trace_context"]).find(is_set);
-    if let Some(field) = listed.or_else(|| client_certificate::format_3_field(&credential)) {
+    if let Some(field) = listed.or_else(|| client_certificate::field_requiring_format_3(&credential)) {
         return Some(field);
     }
     let config = validate_config(adapter.spec(), spec)?;
-    if columns::parse_setting(&config.settings.map("columns"))
+    if columns::parse_columns_setting(&config.settings.map("columns"))
         .is_ok_and(|columns| columns::has_payload_fields(&columns))
     {
         return Some("settings.columns");
@@ -177,7 +178,7 @@ pub fn format_3_field(spec: &DestinationSpec) -> Option<&'static str> {
 }
 
 /// Returns the field that makes a destination use the cluster's issuer. `spec` must be a valid destination.
-pub fn identity_field(spec: &DestinationSpec) -> Option<&'static str> {
+pub fn field_requiring_issuer(spec: &DestinationSpec) -> Option<&'static str> {
     let adapter = find_adapter(&spec.kind)?;
     adapter.identity_field(&validate_config(adapter.spec(), spec)?)
 }
@@ -185,7 +186,7 @@ pub fn identity_field(spec: &DestinationSpec) -> Option<&'static str> {
 fn validate_config(declared: &AdapterSpec, spec: &DestinationSpec) -> Option<ValidatedConfig> {
     let settings = Settings::parse(&spec.settings).ok()?;
     Some(ValidatedConfig {
-        settings: values::validate("settings", declared.settings, settings.as_object()).ok()?,
+        settings: values::validate_fields("settings", declared.settings, settings.as_object()).ok()?,
         credential: validate_credential(declared, &spec.credential).ok()?,
         previous: Vec::new(),
     })
@@ -193,7 +194,7 @@ fn validate_config(declared: &AdapterSpec, spec: &DestinationSpec) -> Option<Val
 
 fn validate_credential(declared: &AdapterSpec, credential: &[u8]) -> Result<FieldValues, Vec<InvalidField>> {
     let input = Credential::parse(credential).map_err(|invalid| vec![invalid])?;
-    values::validate("credential", declared.credential, input.as_object())
+    values::validate_fields("credential", declared.credential, input.as_object())
 }
 
 /// Moves the user name and password from a server's URL into the credential, which is never shown. Users often paste
@@ -281,9 +282,9 @@ pub fn check_url_has_no_password(kind: &str, settings: &str) -> Result<(), Vec<I
 
 /// Returns only those fields of a credential that Pushrail can generate, such as a signing secret. The other fields are
 /// omitted, because the caller supplied them and already knows them.
-pub fn generated_fields(kind: &str, credential: &[u8]) -> Option<Bytes> {
+pub fn generated_credential_fields(kind: &str, credential: &[u8]) -> Option<Bytes> {
     let fields = find_adapter(kind)?.spec().credential.iter();
-    let generated = fields.filter(|field| field.presence == FieldPresence::Generated);
+    let generated = fields.filter(|field| field.presence == FieldRequirement::Generated);
     let input = Credential::parse(credential).ok()?;
     let mut kept = Credential::parse(b"").ok()?;
     for field in generated {
@@ -306,7 +307,7 @@ pub fn default_map_entries(kind: &str, setting: &str) -> Map<String, Value> {
     let fields = find_adapter(kind).map_or(&[][..], |adapter| adapter.spec().settings);
     let field = fields.iter().find(|field| field.name == setting);
     match field.map(|field| (&field.form, field.presence)) {
-        Some((ValueType::Map(_), FieldPresence::Default(members))) => {
+        Some((ValueType::Map(_), FieldRequirement::Default(members))) => {
             serde_json::from_str(members).unwrap_or_default()
         }
         _ => Map::new(),
@@ -315,7 +316,7 @@ pub fn default_map_entries(kind: &str, setting: &str) -> Map<String, Value> {
 
 /// Adds the fields that Pushrail generates, such as a signing secret, and keeps the values that the caller gave. The
 /// API calls this once, before it proposes a new destination.
-pub fn fill_credential(kind: &str, credential: &[u8]) -> Result<Bytes, Vec<InvalidField>> {
+pub fn add_generated_credential_fields(kind: &str, credential: &[u8]) -> Result<Bytes, Vec<InvalidField>> {
     Ok(parse_and_fill_credential(require_adapter(kind)?, credential)?
         .to_json()
         .into())
@@ -323,7 +324,7 @@ pub fn fill_credential(kind: &str, credential: &[u8]) -> Result<Bytes, Vec<Inval
 
 /// Builds the credential that replaces `before` in a rotation. It has the fields that the caller gave, the fields that
 /// Pushrail generates, and the previous values of all other fields.
-pub fn rotate_credential(kind: &str, input: &[u8], before: &[u8]) -> Result<Bytes, Vec<InvalidField>> {
+pub fn build_rotated_credential(kind: &str, input: &[u8], before: &[u8]) -> Result<Bytes, Vec<InvalidField>> {
     let rotated = parse_and_fill_credential(require_adapter(kind)?, input)?;
     let before = Credential::parse(before).map_err(|invalid| vec![invalid])?;
     Ok(rotated.inherit_missing_from(before).to_json().into())
@@ -339,8 +340,8 @@ pub fn fields_kept_by_rotation(
     let input = parse_and_fill_credential(adapter, input)?;
     let fields = adapter.spec().credential.iter();
     let kept = fields.filter_map(|field| match field.presence {
-        FieldPresence::Default(none) if !input.has_field(field.name) => Some((field.name, none)),
-        FieldPresence::Default(_) | FieldPresence::Generated | FieldPresence::Required => None,
+        FieldRequirement::Default(none) if !input.has_field(field.name) => Some((field.name, none)),
+        FieldRequirement::Default(_) | FieldRequirement::Generated | FieldRequirement::Required => None,
     });
     Ok(kept.collect())
 }
@@ -391,10 +392,12 @@ mod tests {
 
     #[test]
     fn rotation_keeps_omitted_fields() {
-        let generated = parse_credential(&rotate_credential("webhook", b"", BEFORE).unwrap());
-        let input =
-            parse_credential(&rotate_credential("webhook", br#"{"secret":"whsec_new"}"#, BEFORE).unwrap());
-        let without = parse_credential(&rotate_credential("webhook", br#"{"headers":{}}"#, BEFORE).unwrap());
+        let generated = parse_credential(&build_rotated_credential("webhook", b"", BEFORE).unwrap());
+        let input = parse_credential(
+            &build_rotated_credential("webhook", br#"{"secret":"whsec_new"}"#, BEFORE).unwrap(),
+        );
+        let without =
+            parse_credential(&build_rotated_credential("webhook", br#"{"headers":{}}"#, BEFORE).unwrap());
 
         assert_ne!(generated["secret"], "whsec_old", "the secret is what is rotated");
         assert_eq!(generated["headers"]["authorization"], "Bearer 3f0a");

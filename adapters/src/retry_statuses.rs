@@ -7,10 +7,10 @@ use pushrail_model::outcome::{Failure, FailureClass, Outcome};
 use serde_json::Value;
 
 use crate::adapter::SendResult;
-use crate::rules::{self, Condition, OutcomeClass, OutcomeRule};
+use crate::rules::{self, OutcomeClass, OutcomeRule, RuleCondition};
 use crate::settings::Settings;
 use crate::settings::value_type::{TextFormat, ValueType};
-use crate::spec::{AdapterSpec, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, FieldRequirement, FieldSpec};
 
 /// The statuses that the setting can list: every three-digit status above the successful ones.
 const STATUSES: RangeInclusive<u16> = 300..=999;
@@ -27,7 +27,7 @@ pub(crate) const FIELD: FieldSpec = FieldSpec {
         description: "HTTP statuses and ranges from 300 to 999, separated by commas, up to 256 bytes in total",
         check: |text| parse_status_ranges(text).map(drop),
     }),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "Additional response statuses to retry, such as 404 if the endpoint is unavailable during a deployment. \
          The statuses 408, 425, 429 and 500 to 599 are always retried. If you list 410, that status no longer \
          disables the destination.",
@@ -35,14 +35,14 @@ pub(crate) const FIELD: FieldSpec = FieldSpec {
 };
 
 /// Classifies `reply` for a destination with these settings.
-pub fn classify(spec: &AdapterSpec, settings: &[u8], reply: &SendResult) -> Outcome {
+pub fn classify_send_result(spec: &AdapterSpec, settings: &[u8], reply: &SendResult) -> Outcome {
     // The settings are parsed only after a permanent failure, so other attempts do not pay for it.
     let is_listed = |status: u16| {
         configured_statuses(settings)
             .iter()
             .any(|range| range.contains(&status))
     };
-    match rules::classify(spec, reply) {
+    match rules::classify_send_result(spec, reply) {
         Outcome::Failed(failure)
             if failure.class == FailureClass::Permanent
                 && reply.fault.is_none()
@@ -69,7 +69,7 @@ pub fn effective_rules(spec: &AdapterSpec, settings: &[u8]) -> Vec<OutcomeRule> 
     for status in STATUSES.filter(|status| is_listed(*status)) {
         let mut reply = SendResult::default();
         reply.observed.status = Some(status);
-        let class = match rules::classify(spec, &reply) {
+        let class = match rules::classify_send_result(spec, &reply) {
             Outcome::Failed(failure) if failure.class == FailureClass::Permanent => {
                 OutcomeClass::Transient(failure.cause)
             }
@@ -77,22 +77,26 @@ pub fn effective_rules(spec: &AdapterSpec, settings: &[u8]) -> Vec<OutcomeRule> 
         };
         if let Some(previous) = added.last_mut()
             && previous.class == class
-            && let Condition::Status(_, last) = &mut previous.condition
+            && let RuleCondition::Status(_, last) = &mut previous.condition
             && *last + 1 == status
         {
             *last = status;
             continue;
         }
-        added.push(rules::rule(Condition::Status(status, status), class, EXPLANATION));
+        added.push(rules::rule_without_effect(
+            RuleCondition::Status(status, status),
+            class,
+            EXPLANATION,
+        ));
     }
     let is_replaced = |rule: &OutcomeRule| match (rule.condition, rule.class) {
-        (Condition::Status(first, last), OutcomeClass::Permanent(_)) => (first..=last).all(is_listed),
+        (RuleCondition::Status(first, last), OutcomeClass::Permanent(_)) => (first..=last).all(is_listed),
         _ => false,
     };
     let mut table: Vec<OutcomeRule> = spec.rules().copied().filter(|rule| !is_replaced(rule)).collect();
     let statuses = table
         .iter()
-        .position(|rule| matches!(rule.condition, Condition::Status(..)));
+        .position(|rule| matches!(rule.condition, RuleCondition::Status(..)));
     let mut rest = table.split_off(statuses.unwrap_or_default());
     table.append(&mut added);
     table.append(&mut rest);
@@ -160,8 +164,8 @@ mod tests {
         let mut changed = Vec::new();
 
         for status in 100..=999 {
-            let before = rules::classify(spec, &result_with_status(status));
-            let after = classify(spec, &settings, &result_with_status(status));
+            let before = rules::classify_send_result(spec, &result_with_status(status));
+            let after = classify_send_result(spec, &settings, &result_with_status(status));
             if after == before {
                 continue;
             }
@@ -184,7 +188,7 @@ mod tests {
         let mut denied = result_with_status(401);
         denied.fault = Some(SendFault::Code("token denied".to_owned()));
 
-        let outcome = classify(spec("webhook"), &settings("300-999"), &denied);
+        let outcome = classify_send_result(spec("webhook"), &settings("300-999"), &denied);
 
         assert!(matches!(outcome, Outcome::Failed(failure) if failure.class == FailureClass::Permanent));
     }
@@ -202,7 +206,7 @@ mod tests {
                     let rule = table.iter().find(|rule| rule.condition.matches(&reply)).unwrap();
                     assert_eq!(
                         rule.outcome(),
-                        classify(spec, &settings, &reply),
+                        classify_send_result(spec, &settings, &reply),
                         "{statuses}: {reply:?}"
                     );
                 }
@@ -216,7 +220,7 @@ mod tests {
 
         let redirects = table
             .iter()
-            .filter(|rule| rule.condition == Condition::Status(300, 399));
+            .filter(|rule| rule.condition == RuleCondition::Status(300, 399));
         let explanations: Vec<&str> = redirects.map(|rule| rule.explanation).collect();
         assert_eq!(explanations, [EXPLANATION]);
     }

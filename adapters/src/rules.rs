@@ -25,7 +25,7 @@ pub fn unknown_kind_failure() -> Failure {
 #[derive(Clone, Copy, Debug)]
 pub struct OutcomeRule {
     /// The condition that the reply must match.
-    pub condition: Condition,
+    pub condition: RuleCondition,
     /// The outcome of a matching reply.
     pub class: OutcomeClass,
     /// An explanation that a customer's engineer can act on.
@@ -36,7 +36,7 @@ pub struct OutcomeRule {
 
 /// The condition of a rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Condition {
+pub enum RuleCondition {
     /// The provider returned this error code.
     Code(&'static str),
     /// The provider returned an error code with this prefix.
@@ -101,8 +101,8 @@ pub enum RuleEffect {
 }
 
 /// The rule for a driver crash, which all destination types with a driver process share.
-pub const DRIVER: &[OutcomeRule] = &[rule(
-    Condition::Crashed,
+pub const DRIVER: &[OutcomeRule] = &[rule_without_effect(
+    RuleCondition::Crashed,
     OutcomeClass::Transient(Cause::Server),
     "the driver (the client library that communicates with the server) crashed, hung, exceeded its memory limit \
      or was stopped",
@@ -110,8 +110,8 @@ pub const DRIVER: &[OutcomeRule] = &[rule(
 
 /// The fallback rule for an unknown error code from a wire protocol or SQL API. These have no 5xx status to show
 /// whether an error is transient. The node retries the request, and splits the batch if the error repeats.
-pub const OTHER_CODE: &[OutcomeRule] = &[rule(
-    Condition::OtherCode,
+pub const OTHER_CODE: &[OutcomeRule] = &[rule_without_effect(
+    RuleCondition::OtherCode,
     OutcomeClass::Transient(Cause::Unknown),
     "the server returned an error code that is not known to be permanent, so the failure is treated as \
      transient",
@@ -119,150 +119,154 @@ pub const OTHER_CODE: &[OutcomeRule] = &[rule(
 
 /// The base rules, which all destination types share. They are tried after a type's own rules.
 pub const BASE: &[OutcomeRule] = &[
-    rule(
-        Condition::Status(200, 299),
+    rule_without_effect(
+        RuleCondition::Status(200, 299),
         OutcomeClass::Delivered,
         "the receiver accepted the request; the response body is not inspected",
     ),
-    rule(
-        Condition::Status(401, 401),
+    rule_without_effect(
+        RuleCondition::Status(401, 401),
         OutcomeClass::Permanent(Cause::Auth),
         "the receiver does not accept the credential",
     ),
-    rule(
-        Condition::Status(403, 403),
+    rule_without_effect(
+        RuleCondition::Status(403, 403),
         OutcomeClass::Permanent(Cause::Auth),
         "the receiver does not allow this request",
     ),
-    rule(
-        Condition::Status(404, 404),
+    rule_without_effect(
+        RuleCondition::Status(404, 404),
         OutcomeClass::Permanent(Cause::Missing),
         "the URL or resource that the destination points to does not exist",
     ),
-    rule(
-        Condition::Status(408, 408),
+    rule_without_effect(
+        RuleCondition::Status(408, 408),
         OutcomeClass::Transient(Cause::Timeout),
         "the receiver timed out waiting for the request",
     ),
-    rule(
-        Condition::Status(410, 410),
+    rule_without_effect(
+        RuleCondition::Status(410, 410),
         OutcomeClass::Permanent(Cause::Missing),
         "the URL or resource that the destination points to no longer exists",
     ),
-    rule(
-        Condition::Status(413, 413),
+    rule_without_effect(
+        RuleCondition::Status(413, 413),
         OutcomeClass::Permanent(Cause::TooLarge),
         "the event exceeds the receiver's size limit",
     ),
-    rule(
-        Condition::Status(425, 425),
+    rule_without_effect(
+        RuleCondition::Status(425, 425),
         OutcomeClass::Transient(Cause::Server),
         "the receiver asked Pushrail to send the request again later (Too Early)",
     ),
     OutcomeRule {
-        condition: Condition::Status(429, 429),
+        condition: RuleCondition::Status(429, 429),
         class: OutcomeClass::Transient(Cause::Throttle),
         explanation: "the receiver asked Pushrail to send more slowly",
         effects: RuleEffect::MinimumDelay,
     },
     OutcomeRule {
-        condition: Condition::Status(502, 504),
+        condition: RuleCondition::Status(502, 504),
         class: OutcomeClass::Transient(Cause::Server),
         explanation: "the receiver is overloaded, down or under maintenance",
         effects: RuleEffect::MinimumDelay,
     },
     // These statuses are not standard. Cloudflare uses 520 to 526 in place of 502 and 504, and 529 means overload.
     OutcomeRule {
-        condition: Condition::Status(520, 529),
+        condition: RuleCondition::Status(520, 529),
         class: OutcomeClass::Transient(Cause::Server),
         explanation: "the receiver is overloaded, or a proxy in front of it got no valid response from it",
         effects: RuleEffect::MinimumDelay,
     },
-    rule(
-        Condition::Status(500, 599),
+    rule_without_effect(
+        RuleCondition::Status(500, 599),
         OutcomeClass::Transient(Cause::Server),
         "the receiver reported an internal error",
     ),
-    rule(
-        Condition::Status(300, 399),
+    rule_without_effect(
+        RuleCondition::Status(300, 399),
         OutcomeClass::Permanent(Cause::Rejected),
         "the receiver sent a redirect, which Pushrail never follows; change the destination's URL",
     ),
-    rule(
-        Condition::Dns,
+    rule_without_effect(
+        RuleCondition::Dns,
         OutcomeClass::Transient(Cause::Network),
         "the destination's host name could not be resolved",
     ),
-    rule(
-        Condition::Connect,
+    rule_without_effect(
+        RuleCondition::Connect,
         OutcomeClass::Transient(Cause::Network),
         "the connection to the destination failed",
     ),
     OutcomeRule {
-        condition: Condition::ConnectTimeout,
+        condition: RuleCondition::ConnectTimeout,
         class: OutcomeClass::Transient(Cause::Timeout),
         explanation: "the connection to the destination timed out",
         effects: RuleEffect::MinimumDelay,
     },
-    rule(
-        Condition::Tls,
+    rule_without_effect(
+        RuleCondition::Tls,
         OutcomeClass::Transient(Cause::Network),
         "the TLS handshake with the destination failed",
     ),
     OutcomeRule {
-        condition: Condition::Timeout,
+        condition: RuleCondition::Timeout,
         class: OutcomeClass::Transient(Cause::Timeout),
         explanation: "the receiver did not respond in time",
         effects: RuleEffect::MinimumDelay,
     },
-    rule(
-        Condition::Broken,
+    rule_without_effect(
+        RuleCondition::Broken,
         OutcomeClass::Transient(Cause::Network),
         "the connection closed before a response arrived",
     ),
     // A host without an allowed address will not recover by itself, so the failure is permanent. The cause is
     // `Missing`, because the problem affects the whole destination and not only this event.
-    rule(
-        Condition::AddressRefused,
+    rule_without_effect(
+        RuleCondition::AddressRefused,
         OutcomeClass::Permanent(Cause::Missing),
         "the destination's address is not public, or this cluster's configuration blocks it",
     ),
-    rule(
-        Condition::Unsendable,
+    rule_without_effect(
+        RuleCondition::Unsendable,
         OutcomeClass::Permanent(Cause::Rejected),
         "the event cannot be converted to the format that this destination type sends",
     ),
-    rule(
-        Condition::Expired,
+    rule_without_effect(
+        RuleCondition::Expired,
         OutcomeClass::Permanent(Cause::Expired),
         "the event expired before it could be sent",
     ),
     // The settings were validated when they were saved, so a node that rejects them runs an older version or has a bug.
     // The failure is transient, because another node may accept the settings.
-    rule(
-        Condition::Unopened,
+    rule_without_effect(
+        RuleCondition::Unopened,
         OutcomeClass::Transient(Cause::Unknown),
         "this node's version of Pushrail does not accept the destination's settings",
     ),
-    rule(
-        Condition::NoToken,
+    rule_without_effect(
+        RuleCondition::NoToken,
         OutcomeClass::Transient(Cause::Unknown),
         "the destination uses keyless access, and Pushrail could not issue a token for it",
     ),
-    rule(
-        Condition::Panicked,
+    rule_without_effect(
+        RuleCondition::Panicked,
         OutcomeClass::Transient(Cause::Unknown),
         "an internal error occurred, which is a bug in Pushrail",
     ),
-    rule(
-        Condition::Otherwise,
+    rule_without_effect(
+        RuleCondition::Otherwise,
         OutcomeClass::Permanent(Cause::Rejected),
         "the receiver rejected the event",
     ),
 ];
 
 /// Creates a rule without side effects.
-pub const fn rule(condition: Condition, class: OutcomeClass, explanation: &'static str) -> OutcomeRule {
+pub const fn rule_without_effect(
+    condition: RuleCondition,
+    class: OutcomeClass,
+    explanation: &'static str,
+) -> OutcomeRule {
     OutcomeRule {
         condition,
         class,
@@ -273,13 +277,17 @@ pub const fn rule(condition: Condition, class: OutcomeClass, explanation: &'stat
 
 /// Creates a rule that classifies an error code as a permanent failure.
 pub const fn permanent_rule(code: &'static str, cause: Cause, explanation: &'static str) -> OutcomeRule {
-    rule(Condition::Code(code), OutcomeClass::Permanent(cause), explanation)
+    rule_without_effect(
+        RuleCondition::Code(code),
+        OutcomeClass::Permanent(cause),
+        explanation,
+    )
 }
 
 /// Creates a rule for a code that asks the sender to slow down.
 pub const fn throttle_rule(code: &'static str, explanation: &'static str) -> OutcomeRule {
     OutcomeRule {
-        condition: Condition::Code(code),
+        condition: RuleCondition::Code(code),
         class: OutcomeClass::Transient(Cause::Throttle),
         explanation,
         effects: RuleEffect::MinimumDelay,
@@ -287,8 +295,8 @@ pub const fn throttle_rule(code: &'static str, explanation: &'static str) -> Out
 }
 
 /// Classifies `reply` with the first of the destination type's rules that matches it. For the result of an attempt, use
-/// [`crate::retry_statuses::classify`], which also applies the destination's settings.
-pub fn classify(spec: &AdapterSpec, reply: &SendResult) -> Outcome {
+/// [`crate::retry_statuses::classify_send_result`], which also applies the destination's settings.
+pub fn classify_send_result(spec: &AdapterSpec, reply: &SendResult) -> Outcome {
     let rule = spec.rules().find(|rule| rule.condition.matches(reply));
     rule.expect("the last base rule matches every reply").outcome()
 }
@@ -311,7 +319,7 @@ impl OutcomeRule {
     }
 }
 
-impl Condition {
+impl RuleCondition {
     /// Returns whether `reply` meets this condition.
     pub(crate) fn matches(self, reply: &SendResult) -> bool {
         let fault = reply.fault.as_ref();
@@ -354,7 +362,7 @@ fn error_code(fault: Option<&SendFault>) -> Option<&str> {
     }
 }
 
-impl fmt::Display for Condition {
+impl fmt::Display for RuleCondition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Code(code) => write!(f, "code {code}"),

@@ -86,7 +86,7 @@ pub(crate) fn assert_golden(kind: &str, actual: &str) {
 #[cfg(feature = "google")]
 pub(crate) fn google_key_config() -> ValidatedConfig {
     ValidatedConfig {
-        credential: values::validate(
+        credential: values::validate_fields(
             "credential",
             google::KEY_FILE,
             google_key_file().as_object().unwrap(),
@@ -119,5 +119,5 @@ pub(crate) fn open_google_client(
         credential: google_key_file().to_string().into(),
         ..DestinationSpec::default()
     };
-    registry::open(&spec, &OutboundNetwork::new(NetConfig::default()).unwrap())
+    registry::open_destination_client(&spec, &OutboundNetwork::new(NetConfig::default()).unwrap())
 }

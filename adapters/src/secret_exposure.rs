@@ -15,21 +15,21 @@ use crate::net::trust::CA_CERTIFICATE;
 use crate::registry;
 use crate::settings::value_type::ValueType;
 use crate::settings::{Credential, Settings};
-use crate::spec::{AdapterSpec, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, DestinationFamily, FieldRequirement, FieldSpec};
 
 /// The options that set a database's TLS mode, each with its strictest value, which is also the default.
 const TLS_MODES: [(&str, &str); 2] = [("sslmode", "verify-full"), ("ssl-mode", "VERIFY_IDENTITY")];
 
 /// A change that affects where secrets are sent.
 #[derive(Debug)]
-pub struct SecretExposure {
+pub struct SecretExposingChange {
     spec: &'static AdapterSpec,
     /// The names of the changed settings that affect where secrets are sent. The list includes `transform` if the
     /// transform changed and could now set the request's URL.
     pub causes: Vec<&'static str>,
 }
 
-impl SecretExposure {
+impl SecretExposingChange {
     /// Compares a destination's settings and transform before and after a change. Returns `None` if the change
     /// redirects no secrets.
     pub fn from_change(before: &DestinationSpec, after: &DestinationSpec) -> Option<Self> {
@@ -81,8 +81,8 @@ impl SecretExposure {
 fn field_text(field: &FieldSpec, object: &Map<String, Value>) -> String {
     match (object.get(field.name), field.presence) {
         (Some(Value::String(text)), _) => text.clone(),
-        (None | Some(Value::Null), FieldPresence::Default(text)) => text.to_owned(),
-        (None | Some(Value::Null), FieldPresence::Required | FieldPresence::Generated) => String::new(),
+        (None | Some(Value::Null), FieldRequirement::Default(text)) => text.to_owned(),
+        (None | Some(Value::Null), FieldRequirement::Required | FieldRequirement::Generated) => String::new(),
         (Some(value), _) => value.to_string(),
     }
 }
@@ -133,7 +133,7 @@ mod tests {
             settings: serde_json::json!({ name: value }).to_string().into(),
             ..DestinationSpec::default()
         });
-        SecretExposure::from_change(&before, &after).is_some()
+        SecretExposingChange::from_change(&before, &after).is_some()
     }
 
     #[test]
@@ -150,7 +150,7 @@ mod tests {
                 ..DestinationSpec::default()
             });
 
-            let causes = SecretExposure::from_change(&before, &after).map(|redirect| redirect.causes);
+            let causes = SecretExposingChange::from_change(&before, &after).map(|redirect| redirect.causes);
 
             assert_eq!(causes, expected.then(|| vec!["transform"]), "{source}");
         }

@@ -14,7 +14,7 @@ use crate::adapter::{DestinationClient, OutgoingEvent, SendFault, SendResult};
 pub const GRACE: Duration = Duration::from_secs(1);
 
 /// Sends these events in one request. A panic of the adapter affects only this request.
-pub async fn send(
+pub async fn send_catching_panics(
     link: &dyn DestinationClient,
     batch: &[OutgoingEvent<'_>],
     time_limit: Duration,
@@ -98,8 +98,8 @@ mod tests {
     }
 
     async fn send_and_classify(link: &dyn DestinationClient) -> Outcome {
-        let reply = send(link, &[sample_event()], Duration::from_millis(20)).await;
-        rules::classify(registry::find_adapter("webhook").unwrap().spec(), &reply)
+        let reply = send_catching_panics(link, &[sample_event()], Duration::from_millis(20)).await;
+        rules::classify_send_result(registry::find_adapter("webhook").unwrap().spec(), &reply)
     }
 
     fn transient_cause(outcome: &Outcome) -> Option<Cause> {

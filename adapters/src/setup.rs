@@ -72,7 +72,7 @@ pub fn generate_steps(draft: DestinationDraft<'_>) -> Result<SetupGuide, Vec<Inv
     let spec = registry::require_adapter(draft.kind)?.spec();
     let (settings, credential) = registry::move_url_credentials(draft.kind, draft.settings, draft.credential)
         .unwrap_or_else(|| (draft.settings.to_owned(), draft.credential.to_owned()));
-    let mut names = DraftReader {
+    let mut names = DraftSettingsReader {
         spec,
         settings: Settings::parse(settings.as_bytes()).map_err(|invalid| vec![invalid])?,
         credential: Credential::parse(credential.as_bytes()).map_err(|invalid| vec![invalid])?,
@@ -123,7 +123,7 @@ impl SetupStep {
 }
 
 /// Reads names from incomplete settings. Each field is validated on its own, and an invalid one counts as missing.
-struct DraftReader<'a> {
+struct DraftSettingsReader<'a> {
     spec: &'static AdapterSpec,
     settings: Settings,
     credential: Credential,
@@ -133,7 +133,7 @@ struct DraftReader<'a> {
     warnings: Vec<InvalidField>,
 }
 
-impl DraftReader<'_> {
+impl DraftSettingsReader<'_> {
     /// Returns a string setting.
     fn setting(&mut self, name: &str) -> Option<String> {
         let value = validate_field("settings", self.spec.settings, self.settings.as_object(), name);
@@ -171,7 +171,7 @@ impl DraftReader<'_> {
     }
 
     /// Returns the path and the query of the `url` setting, both still percent-encoded. The path has no leading slash.
-    fn url_parts(&mut self) -> (String, String) {
+    fn url_path_and_query(&mut self) -> (String, String) {
         let url = self.setting("url").unwrap_or_default();
         let rest = url.split_once("://").map_or("", |(_, rest)| rest);
         let (location, query) = rest.split_once('?').unwrap_or((rest, ""));
@@ -183,17 +183,17 @@ impl DraftReader<'_> {
 
     /// Returns the decoded path of the setting `url`, which names a database or a virtual host.
     fn url_path(&mut self) -> Option<String> {
-        let path = registry::percent_decode(&self.url_parts().0);
+        let path = registry::percent_decode(&self.url_path_and_query().0);
         (!path.is_empty() && !path.contains(char::is_control)).then_some(path)
     }
 
     /// Returns the table's name, and a sentence to add to the step if each event type has its own table.
-    fn table(&mut self) -> (String, &'static str) {
-        self.table_from_setting("table")
+    fn table_name_and_note(&mut self) -> (String, &'static str) {
+        self.table_and_note_from_setting("table")
     }
 
     /// Like [`Self::table`], for a setting with another name.
-    fn table_from_setting(&mut self, setting: &str) -> (String, &'static str) {
+    fn table_and_note_from_setting(&mut self, setting: &str) -> (String, &'static str) {
         let template = self.setting_or(setting, "events");
         let note = if template.contains("{type}") {
             " Each event type has its own table, so repeat this for every type that you receive."
@@ -239,7 +239,7 @@ impl DraftReader<'_> {
             Some(Value::String(text)) => pushrail_model::json::parse_object(text).unwrap_or_default(),
             Some(_) | None => registry::default_map_entries(self.spec.kind, name),
         };
-        columns::parse_setting(&members).unwrap_or_default()
+        columns::parse_columns_setting(&members).unwrap_or_default()
     }
 }
 
@@ -260,12 +260,15 @@ fn validate_field(
         return Ok(None);
     };
     let alone = Map::from_iter([(name.to_owned(), value.clone())]);
-    values::validate(section, std::slice::from_ref(field), &alone)?;
+    values::validate_fields(section, std::slice::from_ref(field), &alone)?;
     Ok(Some(value.clone()))
 }
 
 /// Returns the email address of a Google service account, and the commands that create the account and its key file.
-fn google_service_account(names: &mut DraftReader<'_>, project: Option<&str>) -> (String, String) {
+fn google_service_account_setup(
+    names: &mut DraftSettingsReader<'_>,
+    project: Option<&str>,
+) -> (String, String) {
     let email = names.public_credential_field("client_email");
     let name = email.as_deref().and_then(|email| email.split('@').next());
     let name = crate::quote::shell_argument(name.unwrap_or("event-writer"));

@@ -94,7 +94,7 @@ pub struct FieldSpec {
     /// The field's type and limits.
     pub form: ValueType,
     /// Whether the field is required.
-    pub presence: FieldPresence,
+    pub presence: FieldRequirement,
     /// The field's description for users.
     pub docs: &'static str,
     /// An example of a valid value.
@@ -103,7 +103,7 @@ pub struct FieldSpec {
 
 /// The fields of a destination type that depend on the cluster's issuer.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct KeylessFields {
+pub struct KeylessAuthFields {
     /// The settings that only keyless access uses.
     pub settings: &'static [&'static str],
     /// The optional credential fields that are required without keyless access.
@@ -112,7 +112,7 @@ pub struct KeylessFields {
 
 /// Whether a field is required, generated or optional.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FieldPresence {
+pub enum FieldRequirement {
     /// The caller must set the field.
     Required,
     /// If the caller omits the field, Pushrail generates it when the destination is created.

@@ -8,7 +8,7 @@ use pushrail_model::trace::TraceContext;
 
 use crate::settings::value_type::ValueType;
 use crate::settings::values::FieldValues;
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 
 /// The name of the header that identifies the trace and the span.
 pub const TRACEPARENT: &str = "traceparent";
@@ -19,7 +19,7 @@ pub const TRACESTATE: &str = "tracestate";
 pub(crate) const FIELD: FieldSpec = FieldSpec {
     name: "forward_trace_context",
     form: ValueType::Flag,
-    presence: FieldPresence::Default("false"),
+    presence: FieldRequirement::Default("false"),
     docs: "Whether to send the W3C trace context of each event as `traceparent` and `tracestate`, so that the \
            receiver can continue the trace in which the event was published.",
     example: "true",
@@ -35,7 +35,7 @@ impl TraceForwarding {
     }
 
     /// Returns the names and values to add to a message that also carries the event's attributes.
-    pub(crate) fn attributes(self, details: &EventDetails) -> Vec<(&'static str, String)> {
+    pub(crate) fn message_trace_attributes(self, details: &EventDetails) -> Vec<(&'static str, String)> {
         let is_free = |name: &str| {
             !details
                 .attributes
@@ -115,7 +115,9 @@ mod tests {
             details: &details,
             ..sample_event("evt_1", b"{}")
         };
-        let link = registry::open(&spec, &OutboundNetwork::new(NetConfig::default()).unwrap()).unwrap();
+        let link =
+            registry::open_destination_client(&spec, &OutboundNetwork::new(NetConfig::default()).unwrap())
+                .unwrap();
         let shown = link.preview_request(&[event]).unwrap();
         format!("{:?} {}", shown.headers, String::from_utf8_lossy(&shown.body))
     }

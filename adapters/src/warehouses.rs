@@ -12,14 +12,16 @@ use pushrail_model::outcome::Cause;
 use pushrail_model::time::Span;
 
 use crate::adapter::{SendFault, SendResult};
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, RuleEffect, permanent_rule, rule};
+use crate::rules::{
+    OutcomeClass, OutcomeRule, RuleCondition, RuleEffect, permanent_rule, rule_without_effect,
+};
 use crate::spec::AdapterSpec;
 
 /// The longest error code that is kept, in characters.
 const CODE_CHARS_MAX: usize = 64;
 
 /// Applies the time limit of one attempt to work that may need several requests.
-async fn with_timeout(limit: Duration, requests: impl Future<Output = SendResult>) -> SendResult {
+async fn with_attempt_timeout(limit: Duration, requests: impl Future<Output = SendResult>) -> SendResult {
     let start = Instant::now();
     let reply = tokio::time::timeout(limit, Box::pin(requests)).await;
     let timed_out = |_| SendResult::from_fault(SendFault::Timeout, &format!("no result within {limit:?}"));
@@ -42,8 +44,8 @@ fn request_error_code(reply: &SendResult) -> Option<&str> {
 fn code_for_classification(spec: &AdapterSpec, code: &str, status: StatusCode) -> Option<String> {
     let status_decides = matches!(status.as_u16(), 300..=499 | 502..=504);
     let is_known = spec.rules().any(|rule| {
-        matches!(rule.condition, Condition::Code(known) if known == code)
-            || matches!(rule.condition, Condition::CodePrefix(start) if code.starts_with(start))
+        matches!(rule.condition, RuleCondition::Code(known) if known == code)
+            || matches!(rule.condition, RuleCondition::CodePrefix(start) if code.starts_with(start))
     });
     (is_known || !status_decides).then(|| truncate_code(code))
 }
@@ -53,7 +55,7 @@ fn truncate_code(code: &str) -> String {
 }
 
 const fn transient_rule(code: &'static str, cause: Cause, reason: &'static str) -> OutcomeRule {
-    rule(Condition::Code(code), OutcomeClass::Transient(cause), reason)
+    rule_without_effect(RuleCondition::Code(code), OutcomeClass::Transient(cause), reason)
 }
 
 const fn throttle_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
@@ -76,7 +78,7 @@ fn classify_response(
         ..SendResult::default()
     };
     reply.observed.status = Some(response.status.as_u16());
-    match crate::rules::classify(spec, &reply.for_event(0)) {
+    match crate::rules::classify_send_result(spec, &reply.for_event_at_index(0)) {
         pushrail_model::outcome::Outcome::Delivered => None,
         pushrail_model::outcome::Outcome::Failed(failure) => Some((failure.class, failure.cause)),
     }

@@ -2,7 +2,7 @@
 
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, RuleEffect};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, RuleEffect};
 
 pub mod cloudevents;
 pub mod overrides;
@@ -14,7 +14,7 @@ mod signatures;
 
 /// The rule that lets a receiver unsubscribe: a 410 response disables the destination.
 const GONE: &[OutcomeRule] = &[OutcomeRule {
-    condition: Condition::Status(410, 410),
+    condition: RuleCondition::Status(410, 410),
     class: OutcomeClass::Permanent(Cause::Missing),
     explanation: "the endpoint is permanently gone and wants no more events",
     effects: RuleEffect::DisableDestination,

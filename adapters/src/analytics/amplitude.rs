@@ -20,13 +20,13 @@ use crate::envelope;
 use crate::http::endpoint;
 use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
 use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, RuleEffect, rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, RuleEffect, rule_without_effect};
 use crate::settings::InvalidField;
 use crate::settings::batch;
 use crate::settings::selector::{self, FORMAT};
 use crate::settings::value_type::{MapFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
 
 /// The maximum number of bytes to read from a response. A response lists the rejected events by index.
 const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
@@ -62,21 +62,21 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "region",
             form: ValueType::Choice(&["us", "eu"]),
-            presence: FieldPresence::Default("us"),
+            presence: FieldRequirement::Default("us"),
             docs: "The project's data residency region.",
             example: "eu",
         },
         FieldSpec {
             name: "endpoint",
             form: ValueType::Url,
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The URL of a proxy in front of Amplitude. The default is Amplitude's API in `region`.",
             example: "https://amplitude.example.com",
         },
         FieldSpec {
             name: "use_batch",
             form: ValueType::Flag,
-            presence: FieldPresence::Default("false"),
+            presence: FieldRequirement::Default("false"),
             docs: "Uses Amplitude's Batch Event Upload API, which accepts 1,000 events per second for one user or \
                  device, where the default API accepts 30. The events can take a few minutes longer to appear in \
                  reports.",
@@ -91,7 +91,7 @@ static SPEC: AdapterSpec = AdapterSpec {
                      contains the group's name",
                 check: |members| parse_groups(members).map(drop),
             }),
-            presence: FieldPresence::Default("{}"),
+            presence: FieldRequirement::Default("{}"),
             docs: "The groups that the user belongs to, such as a company, for Amplitude's account-level reports.",
             example: r#"{"company":"payload.company.id"}"#,
         },
@@ -101,7 +101,7 @@ static SPEC: AdapterSpec = AdapterSpec {
     credential: &[FieldSpec {
         name: "api_key",
         form: ValueType::Secret(ValueType::TOKEN),
-        presence: FieldPresence::Required,
+        presence: FieldRequirement::Required,
         docs: "The project's API key.",
         example: "8f14e45fceea167a5a36dedd4bea2543",
     }],
@@ -114,42 +114,42 @@ static SPEC: AdapterSpec = AdapterSpec {
 /// The rules that classify Amplitude's responses. They were checked against the reference of the HTTP V2 API and the
 /// response handling of Amplitude's Python SDK 1.3.
 const RULES: &[OutcomeRule] = &[
-    rule(
-        Condition::Code(REJECTED_WITH_BATCH),
+    rule_without_effect(
+        RuleCondition::Code(REJECTED_WITH_BATCH),
         OutcomeClass::Transient(Cause::FailedWithBatch),
         "Amplitude did not accept this event, because it rejected another event in the same request",
     ),
-    rule(
-        Condition::Code(INVALID),
+    rule_without_effect(
+        RuleCondition::Code(INVALID),
         OutcomeClass::Permanent(Cause::Rejected),
         "the event has an invalid or missing field",
     ),
-    rule(
-        Condition::Code(SILENCED),
+    rule_without_effect(
+        RuleCondition::Code(SILENCED),
         OutcomeClass::Permanent(Cause::Rejected),
         "Amplitude has silenced (blocked) the event's device in this project",
     ),
     OutcomeRule {
-        condition: Condition::Code(THROTTLED),
+        condition: RuleCondition::Code(THROTTLED),
         class: OutcomeClass::Transient(Cause::Throttle),
         explanation: "the user or device exceeded Amplitude's limit of events per second",
         effects: RuleEffect::MinimumDelay,
     },
     OutcomeRule {
-        condition: Condition::Code(QUOTA),
+        condition: RuleCondition::Code(QUOTA),
         class: OutcomeClass::Transient(Cause::Throttle),
         explanation: "the user or device exceeded Amplitude's daily quota",
         effects: RuleEffect::MinimumDelay,
     },
-    rule(
-        Condition::Code(NO_KEY),
+    rule_without_effect(
+        RuleCondition::Code(NO_KEY),
         OutcomeClass::Permanent(Cause::Auth),
         "the API key is invalid",
     ),
     // Amplitude rejects an invalid key with 400, not 403. A 403 is therefore about the request's content, and the batch
     // must be split to find the event that caused it.
-    rule(
-        Condition::Status(403, 403),
+    rule_without_effect(
+        RuleCondition::Status(403, 403),
         OutcomeClass::Permanent(Cause::Rejected),
         "the request was blocked by Amplitude's firewall, usually because of a value in the event",
     ),
@@ -192,9 +192,9 @@ impl Adapter for Amplitude {
                 user: settings.text("user").to_owned(),
                 device: settings.text("device").to_owned(),
                 groups: parse_groups(&settings.map("groups"))?,
-                batch: batch::from_settings(settings, BATCH),
+                batch: batch::limits_from_settings(settings, BATCH),
             },
-            connections: net.new_http_connections(),
+            connections: net.new_http_connection_pool(),
         }))
     }
 }
@@ -269,7 +269,7 @@ impl AmplitudeClient {
             user_id: user,
             groups: groups.collect(),
             event_type: dispatch.event_type,
-            time: envelope::to_datetime(dispatch.time())?.as_millisecond(),
+            time: envelope::to_datetime(dispatch.occurred_at())?.as_millisecond(),
             insert_id: &dispatch.event_id,
             event_properties: EventProperties::from_event(dispatch),
         })
@@ -390,7 +390,7 @@ mod tests {
 
     fn test_client() -> AmplitudeClient {
         AmplitudeClient {
-            url: endpoint::parse("https://api2.amplitude.com/2/httpapi").unwrap(),
+            url: endpoint::parse_http_url("https://api2.amplitude.com/2/httpapi").unwrap(),
             key: HeaderValue::from_static("hidden"),
             user: "payload.user".to_owned(),
             device: "payload.device".to_owned(),

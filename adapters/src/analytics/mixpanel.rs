@@ -20,12 +20,12 @@ use crate::analytics::{DEVICE, EventProperties, USER};
 use crate::http::endpoint;
 use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
 use crate::net::{HttpRequest, HttpResponse, OutboundNetwork};
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, rule_without_effect};
 use crate::settings::InvalidField;
 use crate::settings::value_type::ValueType;
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, selector};
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
 
 /// The maximum number of bytes to read from a response. A response has a message for each rejected event.
 const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -61,21 +61,21 @@ static SPEC: AdapterSpec = AdapterSpec {
                 min: 1,
                 max: PROJECT_MAX,
             },
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The project's id. Required if the credential is a service account.",
             example: "2841507",
         },
         FieldSpec {
             name: "region",
             form: ValueType::Choice(&["us", "eu", "in"]),
-            presence: FieldPresence::Default("us"),
+            presence: FieldRequirement::Default("us"),
             docs: "The project's data residency region.",
             example: "eu",
         },
         FieldSpec {
             name: "endpoint",
             form: ValueType::Url,
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The URL of a proxy in front of Mixpanel. The default is Mixpanel's API in `region`.",
             example: "https://mixpanel.example.com",
         },
@@ -88,7 +88,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "username",
             form: ValueType::Secret(ValueType::TOKEN),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The user name of a service account that has the admin or owner role. To use the project's token \
                  instead, put the token here and do not set `secret`.",
             example: "pushrail.3f0a.mp-service-account",
@@ -96,7 +96,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "secret",
             form: ValueType::Secret(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The service account's secret.",
             example: "Wc1qFWqEoxkbyf",
         },
@@ -111,13 +111,13 @@ static SPEC: AdapterSpec = AdapterSpec {
 /// The rules that classify Mixpanel's responses, checked against Mixpanel's API reference for `/import`. Responses that
 /// match none of these rules are classified by the base rules that every destination type shares.
 const RULES: &[OutcomeRule] = &[
-    rule(
-        Condition::Code(IMPORTED),
+    rule_without_effect(
+        RuleCondition::Code(IMPORTED),
         OutcomeClass::Delivered,
         "Mixpanel imported this event, although it rejected other events in the same request",
     ),
-    rule(
-        Condition::Code(INVALID),
+    rule_without_effect(
+        RuleCondition::Code(INVALID),
         OutcomeClass::Permanent(Cause::Rejected),
         "the event failed Mixpanel's validation",
     ),
@@ -172,9 +172,9 @@ impl Adapter for Mixpanel {
                 authorization,
                 user: settings.text("user").to_owned(),
                 device: settings.text("device").to_owned(),
-                batch: batch::from_settings(settings, BATCH),
+                batch: batch::limits_from_settings(settings, BATCH),
             },
-            connections: net.new_http_connections(),
+            connections: net.new_http_connection_pool(),
         }))
     }
 }
@@ -225,7 +225,7 @@ impl MixpanelClient {
             (None, None) => String::new(),
         };
         let reserved = [
-            ("time", Some(Value::from(dispatch.time().0 / 1_000))),
+            ("time", Some(Value::from(dispatch.occurred_at().0 / 1_000))),
             ("$insert_id", Some(Value::String(id))),
             ("distinct_id", Some(distinct_id.into())),
             // Mixpanel uses `$user_id` and `$device_id` to link a user to their devices, if the project merges
@@ -349,7 +349,7 @@ mod tests {
 
     fn test_client() -> MixpanelClient {
         MixpanelClient {
-            url: endpoint::parse("https://api.mixpanel.com/import?strict=1&project_id=1").unwrap(),
+            url: endpoint::parse_http_url("https://api.mixpanel.com/import?strict=1&project_id=1").unwrap(),
             authorization: HeaderValue::from_static("Basic a2V5Og=="),
             user: "payload.user".to_owned(),
             device: "payload.device".to_owned(),

@@ -19,13 +19,13 @@ use crate::envelope;
 use crate::http::endpoint;
 use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
 use crate::net::{HttpRequest, OutboundNetwork};
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, rule_without_effect};
 use crate::settings::InvalidField;
 use crate::settings::batch;
 use crate::settings::selector::{self, FORMAT};
 use crate::settings::value_type::ValueType;
 use crate::settings::values::ValidatedConfig;
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
 
 /// Segment accepts 500 KB in a request and 32 KB in an event. It accepts or rejects a request as a whole.
 const BATCH: BatchLimits = BatchLimits {
@@ -49,14 +49,14 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "region",
             form: ValueType::Choice(&["us", "eu"]),
-            presence: FieldPresence::Default("us"),
+            presence: FieldRequirement::Default("us"),
             docs: "The region of the Segment workspace.",
             example: "eu",
         },
         FieldSpec {
             name: "endpoint",
             form: ValueType::Url,
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The data plane URL of a compatible service, such as RudderStack. The default is Segment's API.",
             example: "https://acme.dataplane.rudderstack.com",
         },
@@ -65,7 +65,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "group",
             form: ValueType::Text(FORMAT),
-            presence: FieldPresence::Default("attribute.group_id"),
+            presence: FieldRequirement::Default("attribute.group_id"),
             docs: "The attribute or payload field that contains the id of the user's group, such as an account.",
             example: "payload.company.id",
         },
@@ -75,7 +75,7 @@ static SPEC: AdapterSpec = AdapterSpec {
     credential: &[FieldSpec {
         name: "write_key",
         form: ValueType::Secret(ValueType::TOKEN),
-        presence: FieldPresence::Required,
+        presence: FieldRequirement::Required,
         docs: "The write key of an HTTP API source in Segment.",
         example: "oWz7Dt0pVZyFg3",
     }],
@@ -87,8 +87,8 @@ static SPEC: AdapterSpec = AdapterSpec {
 
 /// The rules that classify failures. Segment has no error codes. Its Python SDK 2.4 retries 408, 429 and 5xx, as
 /// Pushrail's base rules do. The SDK also retries 410 and 460, which Pushrail treats as permanent, like other 4xx.
-const RULES: &[OutcomeRule] = &[rule(
-    Condition::Code(TOO_LARGE),
+const RULES: &[OutcomeRule] = &[rule_without_effect(
+    RuleCondition::Code(TOO_LARGE),
     OutcomeClass::Permanent(Cause::TooLarge),
     "the event exceeds Segment's limit of 32 KiB",
 )];
@@ -127,9 +127,9 @@ impl Adapter for Segment {
                 user: settings.text("user").to_owned(),
                 device: settings.text("device").to_owned(),
                 group: settings.text("group").to_owned(),
-                batch: batch::from_settings(settings, BATCH),
+                batch: batch::limits_from_settings(settings, BATCH),
             },
-            connections: net.new_http_connections(),
+            connections: net.new_http_connection_pool(),
         }))
     }
 }
@@ -178,7 +178,7 @@ impl SegmentClient {
         let user = selector::select_value(dispatch, &self.user);
         let device = selector::select_value(dispatch, &self.device);
         // Truncate the time to milliseconds, as Segment's libraries do.
-        let millis = Timestamp(dispatch.time().0 / 1_000 * 1_000);
+        let millis = Timestamp(dispatch.occurred_at().0 / 1_000 * 1_000);
         Ok(TrackCall {
             r#type: "track",
             message_id: &dispatch.event_id,
@@ -246,7 +246,7 @@ mod tests {
 
     fn test_client() -> SegmentClient {
         SegmentClient {
-            url: endpoint::parse("https://api.segment.io/v1/batch").unwrap(),
+            url: endpoint::parse_http_url("https://api.segment.io/v1/batch").unwrap(),
             authorization: HeaderValue::from_static("Basic a2V5Og=="),
             user: "payload.user".to_owned(),
             device: "payload.device".to_owned(),

@@ -6,7 +6,7 @@ use crate::net::HttpResponse;
 use crate::settings::InvalidField;
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
-use crate::spec::{FieldPresence, FieldSpec, KeylessFields};
+use crate::spec::{FieldRequirement, FieldSpec, KeylessAuthFields};
 
 pub(crate) mod hosts;
 pub(crate) mod signer;
@@ -49,13 +49,13 @@ const KEY_PART: TextFormat = TextFormat {
 pub(crate) const AUTHENTICATION: FieldSpec = FieldSpec {
     name: "authentication",
     form: ValueType::Choice(&["access_key", "web_identity"]),
-    presence: FieldPresence::Default("access_key"),
+    presence: FieldRequirement::Default("access_key"),
     docs: "`access_key` uses the access key in the credential. `web_identity` needs no stored key: Pushrail assumes \
          `role` with a short-lived OpenID Connect token, which the role must trust.",
     example: "access_key",
 };
 /// The fields that depend on the cluster's issuer.
-pub(crate) const KEYLESS_FIELDS: KeylessFields = KeylessFields {
+pub(crate) const KEYLESS_FIELDS: KeylessAuthFields = KeylessAuthFields {
     settings: &[AUTHENTICATION.name],
     stored_key: &["access_key_id", SECRET_ACCESS_KEY.name],
 };
@@ -72,7 +72,7 @@ pub(crate) const ROLE: FieldSpec = FieldSpec {
             }
         },
     }),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "An IAM role that Pushrail assumes. The role's permissions then apply instead of those of an access key.",
     example: "arn:aws:iam::123456789012:role/events",
 };
@@ -80,7 +80,7 @@ pub(crate) const ROLE: FieldSpec = FieldSpec {
 pub(crate) const EXTERNAL_ID: FieldSpec = FieldSpec {
     name: "external_id",
     form: ValueType::Text(ValueType::FREE_TEXT),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The external id to send when assuming `role` with an access key, if the role's trust policy requires one.",
     example: "acme-4711",
 };
@@ -88,7 +88,7 @@ pub(crate) const EXTERNAL_ID: FieldSpec = FieldSpec {
 pub(crate) const SECRET_ACCESS_KEY: FieldSpec = FieldSpec {
     name: "secret_access_key",
     form: ValueType::Secret(KEY_PART),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The access key's secret. An access key is required unless the destination uses a web identity.",
     example: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
 };
@@ -105,7 +105,7 @@ pub(crate) const SESSION_TOKEN: FieldSpec = FieldSpec {
             is_valid.then_some(()).ok_or_else(error)
         },
     }),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The session token of a temporary access key. Rotate the credential before the token expires. If you set \
          `role`, Pushrail renews the role's temporary keys automatically.",
     example: "IQoJb3JpZ2luX2VjEXAMPLE",
@@ -113,11 +113,11 @@ pub(crate) const SESSION_TOKEN: FieldSpec = FieldSpec {
 
 /// Returns the credential field for the access key id. `docs` is the field's documentation, which names the permissions
 /// that the key's user needs.
-pub(crate) const fn access_key_id_field(docs: &'static str) -> FieldSpec {
+pub(crate) const fn access_key_id_field_spec(docs: &'static str) -> FieldSpec {
     FieldSpec {
         name: "access_key_id",
         form: ValueType::Text(KEY_PART),
-        presence: FieldPresence::Default(""),
+        presence: FieldRequirement::Default(""),
         docs,
         example: "AKIAIOSFODNN7EXAMPLE",
     }
@@ -136,11 +136,11 @@ pub(crate) fn region_domain(region: &str) -> Result<String, Vec<InvalidField>> {
 
 /// Returns whether a URL names Amazon's own S3 or SQS, including their VPC, FIPS and dual-stack endpoints.
 pub(crate) fn is_aws_endpoint(url: &Url) -> bool {
-    url.host_str().and_then(hosts::service_labels).is_some()
+    url.host_str().and_then(hosts::s3_or_sqs_subdomain).is_some()
 }
 
 /// Returns the setting that makes a destination use the cluster's issuer, if the destination does so.
-pub(crate) fn identity_field(config: &ValidatedConfig) -> Option<&'static str> {
+pub(crate) fn field_requiring_issuer(config: &ValidatedConfig) -> Option<&'static str> {
     (config.settings.text(AUTHENTICATION.name) == "web_identity").then_some("settings.authentication")
 }
 
@@ -259,9 +259,13 @@ mod tests {
         ];
         let credential = json!({ "session_token": "t".repeat(token_bytes) });
         ValidatedConfig {
-            settings: values::validate("settings", SETTINGS, settings.as_object().unwrap()).unwrap(),
-            credential: values::validate("credential", &[SESSION_TOKEN], credential.as_object().unwrap())
-                .unwrap(),
+            settings: values::validate_fields("settings", SETTINGS, settings.as_object().unwrap()).unwrap(),
+            credential: values::validate_fields(
+                "credential",
+                &[SESSION_TOKEN],
+                credential.as_object().unwrap(),
+            )
+            .unwrap(),
             previous: Vec::new(),
         }
     }

@@ -20,7 +20,7 @@ use crate::auth::tokens::{self, TokenCache};
 use crate::http::AGENT;
 use crate::http::redact::SecretRedactor;
 use crate::identity::{self, TenantTokenIssuer};
-use crate::net::{HttpConnections, HttpRequest, HttpResponse, OutboundNetwork, SendError};
+use crate::net::{HttpConnectionPool, HttpRequest, HttpResponse, OutboundNetwork, SendError};
 
 #[cfg(test)]
 mod fuzz;
@@ -38,7 +38,7 @@ pub(crate) struct BearerAuth {
     /// Whether that origin also serves the token requests, as a custom endpoint does.
     issues_tokens: bool,
     identity: Option<Arc<dyn TenantTokenIssuer>>,
-    connections: HttpConnections,
+    connections: HttpConnectionPool,
     tokens: TokenCache<HeaderValue>,
     /// The most recent tokens, oldest first.
     masked: Mutex<VecDeque<String>>,
@@ -66,8 +66,8 @@ impl BearerAuth {
         Self {
             origin: service.origin(),
             issues_tokens: token_url.origin() == service.origin(),
-            identity: net.identity(),
-            connections: net.new_http_connections(),
+            identity: net.token_issuer(),
+            connections: net.new_http_connection_pool(),
             tokens: TokenCache::default(),
             masked: Mutex::default(),
         }
@@ -96,12 +96,12 @@ impl BearerAuth {
     }
 
     /// Discards the token of a rejected request, and returns whether the request can be resent with a new token.
-    pub(crate) fn invalidate(&self, rejected: &HttpRequest) -> bool {
+    pub(crate) fn invalidate_rejected_token(&self, rejected: &HttpRequest) -> bool {
         self.tokens.invalidate(rejected.headers.get(AUTHORIZATION))
     }
 
     /// Returns a token of the cluster's issuer for this audience.
-    pub(crate) fn issue_assertion(&self, audience: &str) -> Result<String, SendError> {
+    pub(crate) fn issue_identity_token(&self, audience: &str) -> Result<String, SendError> {
         let token = match &self.identity {
             Some(identity) => identity.issue_token(audience),
             None => Err("this cluster has no issuer".to_owned()),
@@ -157,13 +157,13 @@ impl BearerAuth {
 }
 
 /// Builds a token request whose body is a form.
-pub(crate) fn form_request(url: &Url, pairs: &[(&str, &str)]) -> HttpRequest {
+pub(crate) fn build_form_token_request(url: &Url, pairs: &[(&str, &str)]) -> HttpRequest {
     let body = Serializer::new(String::new()).extend_pairs(pairs).finish();
-    post_request(url, "application/x-www-form-urlencoded", body)
+    build_token_request(url, "application/x-www-form-urlencoded", body)
 }
 
 /// Builds a token request.
-pub(crate) fn post_request(url: &Url, content_type: &'static str, body: String) -> HttpRequest {
+pub(crate) fn build_token_request(url: &Url, content_type: &'static str, body: String) -> HttpRequest {
     let mut headers = HeaderMap::new();
     headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
     headers.insert(ACCEPT, HeaderValue::from_static("application/json"));

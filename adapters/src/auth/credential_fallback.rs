@@ -15,7 +15,7 @@ use crate::spec::{AdapterSpec, BatchLimits};
 
 /// A `DestinationClient` (a configured destination that is ready to send) that falls back to the destination's previous
 /// credentials.
-pub(crate) struct CredentialFallback {
+pub(crate) struct CredentialFallbackClient {
     pub(crate) spec: &'static AdapterSpec,
     pub(crate) newest: Arc<dyn DestinationClient>,
     /// One `DestinationClient` for each previous credential, newest first.
@@ -23,7 +23,7 @@ pub(crate) struct CredentialFallback {
 }
 
 #[async_trait]
-impl DestinationClient for CredentialFallback {
+impl DestinationClient for CredentialFallbackClient {
     fn batch_limits(&self) -> BatchLimits {
         self.newest.batch_limits()
     }
@@ -55,9 +55,9 @@ impl DestinationClient for CredentialFallback {
     }
 }
 
-impl CredentialFallback {
+impl CredentialFallbackClient {
     fn is_credential_rejection(&self, reply: &SendResult) -> bool {
-        let outcome = rules::classify(self.spec, &reply.for_event(0));
+        let outcome = rules::classify_send_result(self.spec, &reply.for_event_at_index(0));
         matches!(
             outcome,
             Outcome::Failed(Failure {

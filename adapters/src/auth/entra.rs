@@ -12,7 +12,7 @@ use crate::net::{HttpRequest, OutboundNetwork, SendError};
 use crate::settings::InvalidField;
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 
 /// The scope of the access tokens, which is the same in all of Azure's clouds.
 const SCOPE: &str = "https://storage.azure.com/.default";
@@ -69,7 +69,7 @@ pub(crate) const ACCOUNT: FieldSpec = FieldSpec {
             (is_valid || text.is_empty()).then_some(()).ok_or_else(error)
         },
     }),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The storage account's name. Required with `client_id`, unless `endpoint` is set.",
     example: "acme",
 };
@@ -77,7 +77,7 @@ pub(crate) const ACCOUNT: FieldSpec = FieldSpec {
 pub(crate) const TENANT_ID: FieldSpec = FieldSpec {
     name: "tenant_id",
     form: GUID,
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The directory (tenant) ID in Microsoft Entra ID. Required with `client_id`.",
     example: "aaaabbbb-0000-cccc-1111-dddd2222eeee",
 };
@@ -85,7 +85,7 @@ pub(crate) const TENANT_ID: FieldSpec = FieldSpec {
 pub(crate) const CLIENT_ID: FieldSpec = FieldSpec {
     name: "client_id",
     form: GUID,
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The client ID of a managed identity or an app registration. If set, the destination uses a federated \
            credential or `client_secret`, and does not use a connection string.",
     example: "00001111-aaaa-2222-bbbb-3333cccc4444",
@@ -94,7 +94,7 @@ pub(crate) const CLIENT_ID: FieldSpec = FieldSpec {
 pub(crate) const ENDPOINT: FieldSpec = FieldSpec {
     name: "endpoint",
     form: ValueType::Url,
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The Blob service's URL for use with `client_id`. The default is `https://ACCOUNT.blob.core.windows.net`. \
            An endpoint outside Azure also gets the token requests, including the client secret.",
     example: "https://acme.blob.core.usgovcloudapi.net",
@@ -103,7 +103,7 @@ pub(crate) const ENDPOINT: FieldSpec = FieldSpec {
 pub(crate) const CLIENT_SECRET: FieldSpec = FieldSpec {
     name: "client_secret",
     form: ValueType::Secret(ValueType::FREE_TEXT),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The value of a client secret of the app registration in `client_id`. Omit it to use a federated credential.",
     example: "kq2Vr8sWbN",
 };
@@ -173,13 +173,13 @@ enum ClientAuthMethod {
 }
 
 /// Returns the field that makes a destination use the cluster's issuer, if it does.
-pub(crate) fn identity_field(config: &ValidatedConfig) -> Option<&'static str> {
+pub(crate) fn field_requiring_issuer(config: &ValidatedConfig) -> Option<&'static str> {
     let has_secret = !config.credential.text(CLIENT_SECRET.name).is_empty();
     (!config.settings.text(CLIENT_ID.name).is_empty() && !has_secret).then_some("settings.client_id")
 }
 
 /// Returns the cloud that a Blob service belongs to, or `None` if its host is not Microsoft's.
-pub(crate) fn find_cloud(service: &Url) -> Option<&'static AzureCloud> {
+pub(crate) fn azure_cloud_for_blob_host(service: &Url) -> Option<&'static AzureCloud> {
     let host = service.host_str()?.trim_end_matches('.');
     let has_host = |cloud: &&AzureCloud| cloud.suffixes.iter().any(|suffix| host.ends_with(suffix));
     CLOUDS.iter().find(has_host)
@@ -203,12 +203,12 @@ impl EntraClient {
             (_, "", ..) => return Err(invalid(TENANT_ID.name, "required with `settings.client_id`")),
             (_, _, "", None) => return Err(invalid(ACCOUNT.name, "required with `settings.client_id`")),
             (.., Some(endpoint)) => endpoint.clone(),
-            (.., None) => endpoint::parse(&format!("https://{account}.blob.core.windows.net"))
+            (.., None) => endpoint::parse_http_url(&format!("https://{account}.blob.core.windows.net"))
                 .map_err(|reason| invalid(ACCOUNT.name, &reason))?,
         };
         let origin = service.origin().ascii_serialization();
         let is_plain = service.scheme() == "https" && service.port().is_none() && service.path() == "/";
-        let (login, audience) = match find_cloud(&service) {
+        let (login, audience) = match azure_cloud_for_blob_host(&service) {
             Some(cloud) if is_plain => (cloud.login, cloud.audience),
             Some(_) => {
                 let reason =
@@ -254,7 +254,7 @@ impl EntraClient {
         ];
         match &self.auth_method {
             ClientAuthMethod::Federated { audience } => {
-                assertion = self.bearer.issue_assertion(audience)?;
+                assertion = self.bearer.issue_identity_token(audience)?;
                 pairs.push((
                     "client_assertion_type",
                     "urn:ietf:params:oauth:client-assertion-type:jwt-bearer",
@@ -263,7 +263,7 @@ impl EntraClient {
             }
             ClientAuthMethod::Secret(secret) => pairs.push(("client_secret", secret.as_str())),
         }
-        let request = bearer::form_request(&self.token_url, &pairs);
+        let request = bearer::build_form_token_request(&self.token_url, &pairs);
         self.bearer.request_token(request, KNOWN_ERRORS, now).await
     }
 }

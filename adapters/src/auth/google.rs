@@ -19,12 +19,12 @@ use crate::auth::oauth;
 use crate::auth::sign::jwt::RsaSigningKey;
 use crate::auth::tokens::TokenCache;
 use crate::http::endpoint;
-use crate::net::{HttpConnections, HttpRequest, HttpResponse, OutboundNetwork, SendError};
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, RuleEffect, rule};
+use crate::net::{HttpConnectionPool, HttpRequest, HttpResponse, OutboundNetwork, SendError};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, RuleEffect, rule_without_effect};
 use crate::settings::InvalidField;
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 
 /// Google's token endpoint. The `token_uri` in a key file is ignored, because a tenant could set it to any address.
 const TOKEN_URL: &str = "https://oauth2.googleapis.com/token";
@@ -42,7 +42,7 @@ pub(crate) const KEY_FILE: &[FieldSpec] = &[
                 text => (ValueType::TOKEN.check)(text),
             },
         }),
-        presence: FieldPresence::Default(""),
+        presence: FieldRequirement::Default(""),
         docs: "The service account's email address, from its JSON key file. Required unless \
                `workload_identity_provider` is set.",
         example: "pushrail@acme-prod.iam.gserviceaccount.com",
@@ -56,7 +56,7 @@ pub(crate) const KEY_FILE: &[FieldSpec] = &[
                 text => RsaSigningKey::parse(text).map(drop),
             },
         }),
-        presence: FieldPresence::Default(""),
+        presence: FieldRequirement::Default(""),
         docs: "The service account's private key, from the same key file. Required unless \
                `workload_identity_provider` is set.",
         example: "-----BEGIN PRIVATE KEY-----",
@@ -96,7 +96,7 @@ const fn optional_field(name: &'static str, docs: &'static str, example: &'stati
     FieldSpec {
         name,
         form: ValueType::Text(ValueType::FREE_TEXT),
-        presence: FieldPresence::Default(""),
+        presence: FieldRequirement::Default(""),
         docs,
         example,
     }
@@ -138,10 +138,10 @@ impl GoogleAccount {
     }
 
     /// Discards the token of a rejected request, and returns whether the request can be resent with a new token.
-    pub(crate) fn invalidate(&self, rejected: &HttpRequest) -> bool {
+    pub(crate) fn invalidate_rejected_token(&self, rejected: &HttpRequest) -> bool {
         match self {
-            Self::Key(account) => account.invalidate(rejected),
-            Self::Federated(federation) => federation.bearer.invalidate(rejected),
+            Self::Key(account) => account.invalidate_rejected_token(rejected),
+            Self::Federated(federation) => federation.bearer.invalidate_rejected_token(rejected),
         }
     }
 
@@ -162,7 +162,7 @@ pub(crate) struct ServiceAccountKey {
     /// The audience of a self-signed token. It is set only if the endpoint does not belong to Google. Such an endpoint
     /// is sent a self-signed token instead of one that Google issued.
     audience: Option<String>,
-    connections: HttpConnections,
+    connections: HttpConnectionPool,
     tokens: TokenCache<HeaderValue>,
 }
 
@@ -191,7 +191,7 @@ impl ServiceAccountKey {
             scope,
             audience: (!is_google_endpoint(service))
                 .then(|| format!("{}/", service.origin().ascii_serialization())),
-            connections: net.new_http_connections(),
+            connections: net.new_http_connection_pool(),
             tokens: TokenCache::default(),
         })
     }
@@ -202,7 +202,7 @@ impl ServiceAccountKey {
         Ok(request)
     }
 
-    fn invalidate(&self, rejected: &HttpRequest) -> bool {
+    fn invalidate_rejected_token(&self, rejected: &HttpRequest) -> bool {
         self.audience.is_none() && self.tokens.invalidate(rejected.headers.get(AUTHORIZATION))
     }
 
@@ -222,7 +222,7 @@ impl ServiceAccountKey {
             .append_pair("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer")
             .append_pair("assertion", &self.sign_jwt(claims, now)?)
             .finish();
-        let url = endpoint::parse(TOKEN_URL).map_err(unsendable_error)?;
+        let url = endpoint::parse_http_url(TOKEN_URL).map_err(unsendable_error)?;
         let (token, lifetime) = oauth::request_token(&self.connections, &url, None, form).await?;
         Ok((token, lifetime.min(JWT_LIFETIME)))
     }
@@ -284,13 +284,13 @@ pub(crate) const RULES: &[OutcomeRule] = &[
     throttle_rule("rateLimitExceeded"),
     throttle_rule("userRateLimitExceeded"),
     throttle_rule("quotaExceeded"),
-    rule(
-        Condition::Code("backendError"),
+    rule_without_effect(
+        RuleCondition::Code("backendError"),
         OutcomeClass::Transient(Cause::Server),
         "Google reported a temporary error",
     ),
-    rule(
-        Condition::Code("internalError"),
+    rule_without_effect(
+        RuleCondition::Code("internalError"),
         OutcomeClass::Transient(Cause::Server),
         "Google reported an internal error",
     ),
@@ -298,7 +298,7 @@ pub(crate) const RULES: &[OutcomeRule] = &[
 
 const fn throttle_rule(reason: &'static str) -> OutcomeRule {
     OutcomeRule {
-        condition: Condition::Code(reason),
+        condition: RuleCondition::Code(reason),
         class: OutcomeClass::Transient(Cause::Throttle),
         explanation: "the Google Cloud project exceeded a rate limit or quota",
         effects: RuleEffect::MinimumDelay,

@@ -17,11 +17,11 @@ use crate::adapter::SendFault;
 use crate::auth::tokens::{self, TokenCache};
 use crate::http::AGENT;
 use crate::http::redact::SecretRedactor;
-use crate::net::{HttpConnections, HttpRequest, OutboundNetwork, SendError, client_certificate};
+use crate::net::{HttpConnectionPool, HttpRequest, OutboundNetwork, SendError, client_certificate};
 use crate::settings::InvalidField;
 use crate::settings::value_type::ValueType;
 use crate::settings::values::ValidatedConfig;
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 
 mod parameters;
 
@@ -35,7 +35,7 @@ const LIFETIME_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 pub(crate) const TOKEN_URL: FieldSpec = FieldSpec {
     name: "token_url",
     form: ValueType::Url,
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The token endpoint for the OAuth 2.0 client credentials grant. If set, Pushrail gets an access token from \
          this URL and sends it as a bearer token in the `authorization` header of each request.",
     example: "https://login.example.com/oauth2/token",
@@ -43,21 +43,21 @@ pub(crate) const TOKEN_URL: FieldSpec = FieldSpec {
 pub(crate) const SCOPE: FieldSpec = FieldSpec {
     name: "scope",
     form: ValueType::Text(ValueType::FREE_TEXT),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The scopes to request for the OAuth access token, separated by spaces.",
     example: "events.write",
 };
 pub(crate) const AUDIENCE: FieldSpec = FieldSpec {
     name: "audience",
     form: ValueType::Text(ValueType::FREE_TEXT),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The audience to request for the OAuth access token, if the identity provider needs one.",
     example: "https://api.example.com",
 };
 pub(crate) const TOKEN_PARAMETERS: FieldSpec = FieldSpec {
     name: "token_parameters",
     form: ValueType::Map(parameters::MEMBERS),
-    presence: FieldPresence::Default("{}"),
+    presence: FieldRequirement::Default("{}"),
     docs: "Extra parameters for the OAuth token request, such as `resource`. They are not secret, and cannot replace \
          the grant type or the client's id and secret.",
     example: r#"{"resource":"https://api.example.com"}"#,
@@ -66,14 +66,14 @@ pub(crate) const TOKEN_PARAMETERS: FieldSpec = FieldSpec {
 pub(crate) const CLIENT_ID: FieldSpec = FieldSpec {
     name: "client_id",
     form: ValueType::Text(ValueType::FREE_TEXT),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The OAuth client's id. Required with `token_url`.",
     example: "pushrail",
 };
 pub(crate) const CLIENT_SECRET: FieldSpec = FieldSpec {
     name: "client_secret",
     form: ValueType::Secret(ValueType::FREE_TEXT),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The OAuth client's secret. Required with `token_url`, unless the identity provider authenticates the client \
          by its `client_certificate`.",
     example: "kq2Vr8sWbN",
@@ -96,7 +96,7 @@ struct TokenErrorResponse {
 
 /// Requests a token, and returns its `authorization` header and its lifetime.
 pub(crate) async fn request_token(
-    connections: &HttpConnections,
+    connections: &HttpConnectionPool,
     url: &Url,
     proof: Option<HeaderValue>,
     form: String,
@@ -164,7 +164,7 @@ pub(crate) struct OAuthClient {
     /// Whether the client's id and secret are sent in the form body, because the provider does not support HTTP Basic
     /// authentication.
     sends_secret_in_form: AtomicBool,
-    connections: HttpConnections,
+    connections: HttpConnectionPool,
     tokens: TokenCache<HeaderValue>,
 }
 
@@ -201,7 +201,7 @@ impl OAuthClient {
             secret: credential.text(CLIENT_SECRET.name).to_owned(),
             form: parameters::build_form_body(settings)?,
             sends_secret_in_form: AtomicBool::new(false),
-            connections: net.new_http_connections(),
+            connections: net.new_http_connection_pool(),
             tokens: TokenCache::default(),
         }))
     }
@@ -225,12 +225,12 @@ impl OAuthClient {
     }
 
     /// Returns whether [`Self::bearer`] would return this value without renewing it.
-    pub(crate) fn is_current(&self, bearer: &HeaderValue) -> bool {
+    pub(crate) fn is_bearer_token_current(&self, bearer: &HeaderValue) -> bool {
         self.tokens.is_current(bearer)
     }
 
     /// Discards the token of a rejected request, and returns whether the request can be resent with a new token.
-    pub(crate) fn invalidate(&self, rejected: &HttpRequest) -> bool {
+    pub(crate) fn invalidate_rejected_token(&self, rejected: &HttpRequest) -> bool {
         self.invalidate_bearer(rejected.headers.get(AUTHORIZATION))
     }
 
@@ -248,16 +248,16 @@ impl OAuthClient {
             return request_token(&self.connections, &self.url, None, format!("{}&{id}", self.form)).await;
         }
         let in_form = self.sends_secret_in_form.load(Ordering::Relaxed);
-        let rejected = match self.fetch_token_with(in_form).await {
-            Err(failed) if tokens::is_rejection(&failed) => failed,
+        let rejected = match self.fetch_token_with_auth_style(in_form).await {
+            Err(failed) if tokens::is_permanent_rejection(&failed) => failed,
             result => return result,
         };
-        match self.fetch_token_with(!in_form).await {
+        match self.fetch_token_with_auth_style(!in_form).await {
             Ok(token) => {
                 self.sends_secret_in_form.store(!in_form, Ordering::Relaxed);
                 Ok(token)
             }
-            Err(failed) if tokens::is_rejection(&failed) => Err(rejected),
+            Err(failed) if tokens::is_permanent_rejection(&failed) => Err(rejected),
             // The id and secret can be sent in two ways: with HTTP Basic or in the form body. The provider rejected the
             // first way, and the second failed for another reason, such as a timeout. The credential may still be
             // valid, because the provider may accept only the second way. So report the second failure.
@@ -265,7 +265,7 @@ impl OAuthClient {
         }
     }
 
-    async fn fetch_token_with(&self, in_form: bool) -> Result<(HeaderValue, Duration), SendError> {
+    async fn fetch_token_with_auth_style(&self, in_form: bool) -> Result<(HeaderValue, Duration), SendError> {
         let (proof, form) = if in_form {
             let proof = Serializer::new(String::new())
                 .append_pair("client_id", &self.id)

@@ -12,7 +12,7 @@ use tracing::warn;
 
 use crate::adapter::SendFault;
 use crate::net::SendError;
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, rule_without_effect};
 
 /// A token is renewed after this fraction of its lifetime.
 const RENEWAL_FRACTION: f64 = 0.8;
@@ -31,13 +31,13 @@ const TRANSIENT_ERRORS: [&str; 3] = ["internal_failure", "server_error", "tempor
 
 /// The rules for a failed token request.
 pub(crate) const RULES: &[OutcomeRule] = &[
-    rule(
-        Condition::Code(REJECTED),
+    rule_without_effect(
+        RuleCondition::Code(REJECTED),
         OutcomeClass::Permanent(Cause::Auth),
         "the identity provider refused to issue an access token for this credential",
     ),
-    rule(
-        Condition::Code(UNAVAILABLE),
+    rule_without_effect(
+        RuleCondition::Code(UNAVAILABLE),
         OutcomeClass::Transient(Cause::Server),
         "the identity provider cannot issue access tokens at the moment",
     ),
@@ -56,7 +56,7 @@ pub(crate) fn classify_error(status: StatusCode, error: &str) -> SendError {
 }
 
 /// Returns whether the provider permanently refused to issue a token.
-pub(crate) fn is_rejection(failed: &SendError) -> bool {
+pub(crate) fn is_permanent_rejection(failed: &SendError) -> bool {
     matches!(&failed.fault, SendFault::Code(code) if code == REJECTED)
 }
 
@@ -231,7 +231,7 @@ mod tests {
         ] {
             let failed = classify_error(StatusCode::from_u16(status).unwrap(), error);
 
-            assert_eq!(is_rejection(&failed), is_permanent, "{status} {error}");
+            assert_eq!(is_permanent_rejection(&failed), is_permanent, "{status} {error}");
         }
     }
 

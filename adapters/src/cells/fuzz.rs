@@ -16,7 +16,7 @@ fn accepted_number_keeps_its_value() {
 
     Fuzzer::new(["-12.50e1", "9223372036854775807", "0.001", "1E+30"]).run_text(|text| {
         for numeric in &types {
-            if let Ok(plain) = numeric.convert(text) {
+            if let Ok(plain) = numeric.convert_number(text) {
                 assert!(plain.len() <= 80 && !plain.contains(['e', 'E']), "{plain}");
                 // Rust's parser limits the exponent, so it can misread a very long number.
                 assert!(
@@ -28,7 +28,7 @@ fn accepted_number_keeps_its_value() {
         if let Ok(integer) = text.parse::<i64>()
             && !text.starts_with('+')
         {
-            assert_eq!(types[0].convert(text), Ok(integer.to_string()));
+            assert_eq!(types[0].convert_number(text), Ok(integer.to_string()));
         }
     });
 }
@@ -58,7 +58,7 @@ fn parses_any_column_type_within_limits() {
     Fuzzer::new(samples)
         .with_memory_limit(1024 * 1024, 100)
         .run_text(|text| {
-            drop(NumericType::decimal(&split_type(text).1).convert("1e50"));
+            drop(NumericType::decimal(&split_type_name_and_arguments(text).1).convert_number("1e50"));
             assert!(parse_enum_labels(text).len() <= text.len());
         });
 }

@@ -31,7 +31,7 @@ impl NumericType {
     /// Returns the type of signed integers with 1 to 256 bits.
     pub(crate) fn signed_integer(bits: u16) -> Self {
         Self::Integer {
-            limit: power_of_two(bits.saturating_sub(1)),
+            limit: power_of_two_digits(bits.saturating_sub(1)),
             is_signed: true,
         }
     }
@@ -39,7 +39,7 @@ impl NumericType {
     /// Returns the type of unsigned integers with up to 256 bits.
     pub(crate) fn unsigned_integer(bits: u16) -> Self {
         Self::Integer {
-            limit: power_of_two(bits),
+            limit: power_of_two_digits(bits),
             is_signed: false,
         }
     }
@@ -57,7 +57,7 @@ impl NumericType {
 
     /// Returns the number as the server must receive it, or explains why it does not fit. An exact type gets no
     /// exponent, and an integer type no fraction.
-    pub(super) fn convert(&self, text: &str) -> Result<String, String> {
+    pub(super) fn convert_number(&self, text: &str) -> Result<String, String> {
         const RANGE: &str = "it is out of range";
         let number = Decimal::parse(text).ok_or("it is not a number")?;
         let is_rounded = |rounded: Option<f64>| {
@@ -65,7 +65,7 @@ impl NumericType {
         };
         match self {
             Self::Integer { .. } if number.exponent < 0 => Err("it is not a whole number".to_owned()),
-            Self::Integer { limit, .. } if number.whole_digits() > limit.len() as i64 => {
+            Self::Integer { limit, .. } if number.integer_digit_count() > limit.len() as i64 => {
                 Err(RANGE.to_owned())
             }
             Self::Integer { limit, is_signed } => {
@@ -87,7 +87,9 @@ impl NumericType {
             Self::Decimal { scale, .. } if -number.exponent > i64::from(*scale) => {
                 Err(format!("it has more than {scale} decimal places"))
             }
-            Self::Decimal { precision, scale } if number.whole_digits() > i64::from(precision - scale) => {
+            Self::Decimal { precision, scale }
+                if number.integer_digit_count() > i64::from(precision - scale) =>
+            {
                 Err(RANGE.to_owned())
             }
             Self::Decimal { .. } => Ok(number.to_plain_string()),
@@ -128,7 +130,7 @@ impl Decimal {
     }
 
     /// Returns the number of digits before the decimal point. It is negative if zeros follow the point.
-    fn whole_digits(&self) -> i64 {
+    fn integer_digit_count(&self) -> i64 {
         self.digits.len() as i64 + self.exponent
     }
 
@@ -147,7 +149,7 @@ impl Decimal {
 }
 
 /// Returns the decimal digits of 2^`exponent`, which can exceed every integer type of Rust.
-fn power_of_two(exponent: u16) -> String {
+fn power_of_two_digits(exponent: u16) -> String {
     let mut digits = vec![1_u8];
     for _ in 0..exponent.min(256) {
         let mut carry = 0;

@@ -16,7 +16,8 @@ fn required_column(kind: ColumnKind) -> ColumnType {
 
 /// Returns the JSON that an event with this field sends to a required column, or the error.
 pub(super) fn convert_to_json(event_id: &str, kind: ColumnKind, field: &str) -> Result<String, String> {
-    let columns = columns::parse_setting(&serde_json::from_str(r#"{"c":"payload.a"}"#).unwrap()).unwrap();
+    let columns =
+        columns::parse_columns_setting(&serde_json::from_str(r#"{"c":"payload.a"}"#).unwrap()).unwrap();
     let types = ColumnTypes::from([("c".to_owned(), required_column(kind))]);
     let mut event = sample_event(event_id, b"");
     event.body = Bytes::from(format!(r#"{{"a":{field}}}"#));
@@ -227,15 +228,15 @@ fn test_event_fills_missing_required_fields() {
 #[test]
 fn parses_type_name_arguments_and_labels() {
     assert_eq!(
-        split_type("DECIMAL(10, 2) unsigned"),
+        split_type_name_and_arguments("DECIMAL(10, 2) unsigned"),
         ("decimal unsigned".to_owned(), vec![10, 2])
     );
     assert_eq!(
-        split_type("numeric(5,-2)[]"),
+        split_type_name_and_arguments("numeric(5,-2)[]"),
         ("numeric[]".to_owned(), vec![5, -2])
     );
     assert_eq!(
-        split_type("DateTime64(3, 'UTC')"),
+        split_type_name_and_arguments("DateTime64(3, 'UTC')"),
         ("datetime64".to_owned(), vec![3])
     );
     assert_eq!(

@@ -45,7 +45,7 @@ impl TimeType {
     }
 
     /// Converts a time, or explains why it does not fit. A time without an offset is in UTC.
-    pub(super) fn convert(&self, text: &str) -> Result<CellValue, String> {
+    pub(super) fn convert_time(&self, text: &str) -> Result<CellValue, String> {
         let at = match self.form {
             TimeFormat::Date => parse_utc(text)
                 .filter(|_| text.len() == "2026-01-02".len())

@@ -29,7 +29,7 @@ use crate::settings::upsert_key::{self, UpsertKey};
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, template};
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
 
 mod connection_string;
 mod document;
@@ -75,21 +75,21 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "url",
             form: ValueType::Text(URL),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The connection string. It names the database and one or more hosts.",
             example: "mongodb+srv://cluster0.example.mongodb.net/shop",
         },
         FieldSpec {
             name: "collection",
             form: ValueType::Text(template::TABLE),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The collection for the documents. MongoDB creates it on the first insert.",
             example: "events",
         },
         FieldSpec {
             name: "payload",
             form: ValueType::Choice(&["document", "text"]),
-            presence: FieldPresence::Default("document"),
+            presence: FieldRequirement::Default("document"),
             docs: "`document` stores a JSON payload as BSON that you can query. `text` stores it as a string, byte for byte.",
             example: "text",
         },
@@ -108,7 +108,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "user",
             form: ValueType::Text(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The database user, who needs the `insert` privilege on the collection. With `upsert_key`, the \
                  user also needs `update`, `find` and `listIndexes`. The role `readWrite` includes all of them.",
             example: "pushrail",
@@ -116,7 +116,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "password",
             form: ValueType::Secret(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The user's password.",
             example: "correct horse",
         },
@@ -159,22 +159,22 @@ impl Adapter for MongoDb {
             let reason = "required with `authMechanism=MONGODB-X509`";
             return Err(vec![InvalidField::new("credential.client_certificate", reason)]);
         }
-        let fields = fields::parse_setting(&settings.map("fields"))?;
+        let fields = fields::parse_fields_setting(&settings.map("fields"))?;
         let (key, columns) = UpsertKey::parse_for_documents(settings.text("upsert_key"), &fields)?.unzip();
         let collection = Arc::new(CollectionClient {
             server,
             user: config.credential.text("user").to_owned(),
             password: config.credential.text("password").to_owned(),
-            relay: net.relay(),
+            relay: net.driver_relay_client(),
             streams: net.stream_connector(),
             name: settings.text("collection").to_owned(),
             as_text: settings.text("payload") == "text",
             fields,
             key: key.clone(),
-            batch: batch::from_settings(settings, BATCH),
+            batch: batch::limits_from_settings(settings, BATCH),
             client: Mutex::default(),
         });
-        Ok(databases::upsert::wrap_client(
+        Ok(databases::upsert::wrap_in_upsert_client(
             collection,
             key.as_ref(),
             &columns.unwrap_or_default(),
@@ -209,7 +209,7 @@ struct CachedClient {
 }
 
 impl CollectionClient {
-    async fn client(&self) -> Result<Client, SendError> {
+    async fn get_or_create_client(&self) -> Result<Client, SendError> {
         let mut cached = self.client.lock().await;
         let (records, server) = match (&self.server.service, cached.as_mut()) {
             (None, Some(cached)) => return Ok(cached.client.clone()),
@@ -242,7 +242,7 @@ impl CollectionClient {
         service: &DnsService,
     ) -> Result<(ServiceRecords, MongoServerConfig), SendError> {
         let records = self.relay.discover_service(service.clone()).await?;
-        match self.server.with_records(service, records.clone()) {
+        match self.server.with_dns_records(service, records.clone()) {
             Ok(server) => Ok((records, server)),
             Err(detail) => Err(SendError {
                 fault: SendFault::Dns,
@@ -275,7 +275,7 @@ impl CollectionClient {
 
     async fn run_command(&self, command: RawDocumentBuf) -> Result<Document, SendError> {
         let running = async {
-            let database = self.client().await?.database(&self.server.database);
+            let database = self.get_or_create_client().await?.database(&self.server.database);
             let response = database.run_raw_command(command).await;
             response.map_err(|error| convert_driver_error(&error))
         };
@@ -298,13 +298,13 @@ impl CollectionClient {
 
     /// Inserts a batch, and returns a result for each event. The list is empty if all of them were inserted.
     async fn insert(&self, batch: &[OutgoingEvent<'_>]) -> Result<Vec<EventSendResult>, SendError> {
-        let response = self.run_command(self.insert_command(batch)?).await?;
+        let response = self.run_command(self.build_insert_command(batch)?).await?;
         response::parse_event_results(&response, batch.len())
     }
 
     /// Builds the `insert` command for a batch. Events are encoded one at a time, because a parsed payload can be fifty
     /// times the size of its text.
-    fn insert_command(&self, batch: &[OutgoingEvent<'_>]) -> Result<RawDocumentBuf, SendError> {
+    fn build_insert_command(&self, batch: &[OutgoingEvent<'_>]) -> Result<RawDocumentBuf, SendError> {
         let mut documents = RawArrayBuf::new();
         for dispatch in batch {
             let document =
@@ -316,7 +316,7 @@ impl CollectionClient {
             "documents": documents,
             "ordered": false,
             "writeConcern": self.write_concern(),
-            "maxTimeMS": self.time_limit_ms(),
+            "maxTimeMS": self.server_time_limit_ms(),
         })
     }
 
@@ -326,7 +326,7 @@ impl CollectionClient {
 
     /// Returns the server's time limit for a command. Closing the connection does not stop a write, so blocked writes
     /// would otherwise pile up on the server.
-    fn time_limit_ms(&self) -> i64 {
+    fn server_time_limit_ms(&self) -> i64 {
         self.timeout_ms() - self.timeout_ms() / 10
     }
 
@@ -378,7 +378,7 @@ impl DestinationClient for CollectionClient {
     fn preview_request(&self, batch: &[OutgoingEvent<'_>]) -> Option<RequestPreview> {
         let (method, command) = match &self.key {
             Some(key) => ("update", self.preview_update_command(key, batch)),
-            None => ("insert", self.insert_command(batch)),
+            None => ("insert", self.build_insert_command(batch)),
         };
         Some(RequestPreview {
             method: method.to_owned(),

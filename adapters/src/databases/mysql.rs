@@ -18,7 +18,7 @@ use crate::databases;
 use crate::databases::mysql::server::{Connection, MySqlServer};
 use crate::http::preview::RequestPreview;
 use crate::net::client_certificate::{self, alerts};
-use crate::net::idle::IdlePool;
+use crate::net::idle::IdleConnectionPool;
 use crate::net::{OutboundNetwork, SendError, trust};
 use crate::quote::mysql_identifier as quoted;
 use crate::settings::InvalidField;
@@ -27,7 +27,7 @@ use crate::settings::upsert_key::{self, UpsertKey};
 use crate::settings::value_type::ValueType;
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, columns, template};
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
 
 mod rules;
 mod server;
@@ -64,7 +64,7 @@ static SPEC: AdapterSpec = AdapterSpec {
                 schemes: &["mysql", "mariadb"],
                 port: PORT,
             },
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The server and the database. By default, the connection uses TLS and the server's certificate is \
                  verified. Add `?ssl-mode=VERIFY_CA` to accept any host name in a certificate issued by the \
                  authority in `ca_certificate`, `?ssl-mode=REQUIRED` to use TLS without verifying the certificate, \
@@ -74,7 +74,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "table",
             form: ValueType::Text(template::TABLE),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The table to write to. It must already exist.",
             example: "events",
         },
@@ -88,14 +88,14 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "user",
             form: ValueType::Text(ValueType::FREE_TEXT),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The database user, who needs the `INSERT`, `SELECT` and `UPDATE` privileges on the table.",
             example: "pushrail",
         },
         FieldSpec {
             name: "password",
             form: ValueType::Secret(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The user's password.",
             example: "correct horse",
         },
@@ -129,19 +129,23 @@ impl Adapter for MySql {
         let url = settings.url("url");
         let url = url.ok_or_else(|| vec![InvalidField::new("settings.url", "required")])?;
         let server = MySqlServer::new(url, &config.credential, net).map_err(|invalid| vec![invalid])?;
-        let columns = columns::parse_setting(&settings.map("columns"))?;
+        let columns = columns::parse_columns_setting(&settings.map("columns"))?;
         let key = UpsertKey::parse(settings.text("upsert_key"), &columns)?;
-        let table = Arc::new(MySqlTable {
+        let table = Arc::new(MySqlTableClient {
             url: url.clone(),
             server: Arc::new(server),
             limit: net.stream_connector().total_timeout,
             name: settings.text("table").to_owned(),
             columns: columns.clone(),
             key: key.clone(),
-            batch: batch::from_settings(settings, BATCH),
+            batch: batch::limits_from_settings(settings, BATCH),
             idle: Arc::default(),
         });
-        Ok(databases::upsert::wrap_client(table, key.as_ref(), &columns))
+        Ok(databases::upsert::wrap_in_upsert_client(
+            table,
+            key.as_ref(),
+            &columns,
+        ))
     }
 
     fn format_3_fields(&self) -> &'static [&'static str] {
@@ -150,7 +154,7 @@ impl Adapter for MySql {
 }
 
 /// A configured destination.
-struct MySqlTable {
+struct MySqlTableClient {
     url: Url,
     server: Arc<MySqlServer>,
     /// The time limit of an attempt.
@@ -159,7 +163,7 @@ struct MySqlTable {
     columns: ColumnMapping,
     key: Option<UpsertKey>,
     batch: BatchLimits,
-    idle: Arc<IdlePool<Connection>>,
+    idle: Arc<IdleConnectionPool<Connection>>,
 }
 
 /// The result of a statement that the server accepted.
@@ -171,9 +175,9 @@ struct WriteResult {
     events: Vec<EventSendResult>,
 }
 
-impl MySqlTable {
+impl MySqlTableClient {
     /// Returns the name of a batch's table, with each part of `database.table` quoted.
-    fn quoted_name(&self, batch: &[OutgoingEvent<'_>]) -> String {
+    fn quoted_table_name(&self, batch: &[OutgoingEvent<'_>]) -> String {
         let name = template::expand_table_name(&self.name, batch);
         name.split('.').map(quoted).collect::<Vec<_>>().join(".")
     }
@@ -184,7 +188,7 @@ impl MySqlTable {
     fn insert_statement(&self, batch: &[OutgoingEvent<'_>]) -> String {
         let columns: Vec<String> = self.columns.keys().map(|column| quoted(column)).collect();
         let row = format!("({})", vec!["?"; columns.len()].join(", "));
-        let on_duplicate = columns::id_column(&self.columns).map_or_else(String::new, |column| {
+        let on_duplicate = columns::event_id_column(&self.columns).map_or_else(String::new, |column| {
             let id = quoted(column);
             format!(" ON DUPLICATE KEY UPDATE {id} = IF({id} = VALUES({id}), {id}, {OVERFLOW} + LENGTH(VALUES({id})))")
         });
@@ -193,7 +197,7 @@ impl MySqlTable {
         });
         format!(
             "INSERT INTO {} ({}) VALUES {}{on_duplicate}",
-            self.quoted_name(batch),
+            self.quoted_table_name(batch),
             columns.join(", "),
             vec![row; batch.len()].join(", ")
         )
@@ -259,7 +263,7 @@ impl MySqlTable {
             else {
                 drop(connection);
                 let server = Arc::clone(&self.server);
-                let table = self.quoted_name(batch);
+                let table = self.quoted_table_name(batch);
                 let until = Instant::now() + self.limit;
                 let cancellation = async move { server.cancel_statement(id, &table, until).await };
                 return (
@@ -287,23 +291,23 @@ impl MySqlTable {
         batch: &[OutgoingEvent<'_>],
     ) -> Result<Result<WriteResult, SendError>, Error> {
         if batch.is_empty() {
-            let query = format!("SELECT 1 FROM {} LIMIT 0", self.quoted_name(batch));
+            let query = format!("SELECT 1 FROM {} LIMIT 0", self.quoted_table_name(batch));
             return client
                 .query_drop(query)
                 .await
                 .map(|()| Ok(WriteResult::default()));
         }
         if let Some(key) = &self.key
-            && !upsert::has_unique_index(client, &self.quoted_name(batch), key).await?
+            && !upsert::has_unique_index(client, &self.quoted_table_name(batch), key).await?
         {
             return Ok(Err(databases::upsert::missing_index_error(key)));
         }
-        let types = types::query_column_types(client, &self.quoted_name(batch), &self.columns).await?;
+        let types = types::query_column_types(client, &self.quoted_table_name(batch), &self.columns).await?;
         let values = match self.row_values(batch, &types) {
             Ok(values) => values,
             Err(failed) => return Ok(Err(failed)),
         };
-        let binary = self.binary_columns(client, batch).await?;
+        let binary = self.query_binary_columns(client, batch).await?;
         let cells = batch
             .iter()
             .flat_map(|dispatch| self.columns.iter().map(move |column| (dispatch, column)));
@@ -340,7 +344,7 @@ impl MySqlTable {
 
     /// Returns the lower-case names of the table's binary columns. They matter only for a payload that is not UTF-8, so
     /// the query is skipped if the batch has no such payload.
-    async fn binary_columns(
+    async fn query_binary_columns(
         &self,
         client: &mut Conn,
         batch: &[OutgoingEvent<'_>],
@@ -351,7 +355,7 @@ impl MySqlTable {
         {
             return Ok(Vec::new());
         }
-        let query = format!("SHOW COLUMNS FROM {}", self.quoted_name(batch));
+        let query = format!("SHOW COLUMNS FROM {}", self.quoted_table_name(batch));
         let columns: Vec<Row> = client.query(query).await?;
         let is_binary = |column: &&Row| {
             let declared = server::column_text(column, "Type");
@@ -399,7 +403,7 @@ fn is_fatal_to_connection(error: &Error) -> bool {
 }
 
 #[async_trait]
-impl DestinationClient for MySqlTable {
+impl DestinationClient for MySqlTableClient {
     fn batch_limits(&self) -> BatchLimits {
         self.batch
     }

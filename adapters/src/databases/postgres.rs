@@ -18,7 +18,7 @@ use crate::databases::postgres::hosts::{Connection, PostgresHosts};
 use crate::databases::postgres::table::{BatchInsert, RowOutcome};
 use crate::http::preview::RequestPreview;
 use crate::net::client_certificate::{self, alerts};
-use crate::net::idle::IdlePool;
+use crate::net::idle::IdleConnectionPool;
 use crate::net::{OutboundNetwork, SendError, trust};
 use crate::settings::InvalidField;
 use crate::settings::columns::ColumnMapping;
@@ -26,7 +26,7 @@ use crate::settings::upsert_key::{self, UpsertKey};
 use crate::settings::value_type::ValueType;
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, columns, template};
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
 
 mod cancel;
 mod hosts;
@@ -60,7 +60,7 @@ static SPEC: AdapterSpec = AdapterSpec {
                 schemes: &["postgres", "postgresql"],
                 port: PORT,
             },
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The hosts and the database. By default, the connection uses TLS and the server's certificate is \
                  verified. Add `?sslmode=require` to use TLS without verifying the certificate, or \
                  `?sslmode=disable` to connect without TLS.",
@@ -69,7 +69,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "table",
             form: ValueType::Text(template::TABLE),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The table to write to. It must already exist. Include the schema name if the schema is not on the \
                  user's search path.",
             example: "events",
@@ -84,7 +84,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "user",
             form: ValueType::Text(ValueType::FREE_TEXT),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The database user, who needs the `INSERT` privilege on the table and the `SELECT` privilege on the \
                  column that stores the event's id. With `upsert_key`, the user needs `SELECT`, `INSERT` and `UPDATE` \
                  on the table.",
@@ -93,7 +93,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "password",
             form: ValueType::Secret(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The user's password.",
             example: "correct horse",
         },
@@ -130,19 +130,23 @@ impl Adapter for Postgres {
             .ok_or_else(|| vec![InvalidField::new("settings.url", "required")])?;
         let hosts =
             PostgresHosts::new(url, urls, &config.credential, net).map_err(|invalid| vec![invalid])?;
-        let columns = columns::parse_setting(&settings.map("columns"))?;
+        let columns = columns::parse_columns_setting(&settings.map("columns"))?;
         let key = UpsertKey::parse(settings.text("upsert_key"), &columns)?;
-        let table = Arc::new(PostgresTable {
+        let table = Arc::new(PostgresTableClient {
             url: url.clone(),
             hosts: Arc::new(hosts),
             limit: net.stream_connector().total_timeout,
             name: settings.text("table").to_owned(),
             columns: columns.clone(),
             key: key.clone(),
-            batch: batch::from_settings(settings, BATCH),
+            batch: batch::limits_from_settings(settings, BATCH),
             idle: Arc::default(),
         });
-        Ok(databases::upsert::wrap_client(table, key.as_ref(), &columns))
+        Ok(databases::upsert::wrap_in_upsert_client(
+            table,
+            key.as_ref(),
+            &columns,
+        ))
     }
 
     fn format_3_fields(&self) -> &'static [&'static str] {
@@ -155,7 +159,7 @@ impl Adapter for Postgres {
 }
 
 /// A configured destination.
-struct PostgresTable {
+struct PostgresTableClient {
     /// The destination's URL, with only the first of its hosts.
     url: Url,
     hosts: Arc<PostgresHosts>,
@@ -165,10 +169,10 @@ struct PostgresTable {
     columns: ColumnMapping,
     key: Option<UpsertKey>,
     batch: BatchLimits,
-    idle: Arc<IdlePool<Connection>>,
+    idle: Arc<IdleConnectionPool<Connection>>,
 }
 
-impl PostgresTable {
+impl PostgresTableClient {
     /// Inserts a batch. If the batch is empty, this only checks that the table exists.
     async fn insert_batch(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
         let started_at = std::time::Instant::now();
@@ -241,7 +245,7 @@ impl PostgresTable {
         connection: &mut Connection,
         batch: &[OutgoingEvent<'_>],
     ) -> Result<Result<Vec<RowOutcome>, SendError>, Error> {
-        let table = table::quoted_path(&template::expand_table_name(&self.name, batch));
+        let table = table::quote_qualified_name(&template::expand_table_name(&self.name, batch));
         if batch.is_empty() {
             let query = format!("SELECT 1 FROM {table} LIMIT 0");
             connection.client.execute_typed(&query, &[]).await?;
@@ -252,7 +256,10 @@ impl PostgresTable {
             Ok(insert) => insert,
             Err(failed) => return Ok(Err(failed)),
         };
-        match insert.run(&connection.client, &mut connection.schemas).await {
+        match insert
+            .insert_rows(&connection.client, &mut connection.schemas)
+            .await
+        {
             Ok(stored) => Ok(Ok(stored)),
             Err(error) => types::rejected_field_error(&self.columns, &error)
                 .map(Err)
@@ -274,7 +281,7 @@ fn is_fatal_to_connection(error: &Error) -> bool {
 }
 
 #[async_trait]
-impl DestinationClient for PostgresTable {
+impl DestinationClient for PostgresTableClient {
     fn batch_limits(&self) -> BatchLimits {
         self.batch
     }

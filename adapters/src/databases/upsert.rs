@@ -11,11 +11,11 @@ use async_trait::async_trait;
 use pushrail_model::outcome::Cause;
 
 use crate::adapter::{
-    DestinationClient, EventSendResult, OutgoingEvent, SendFault, SendResult, format_detail,
+    DestinationClient, EventSendResult, OutgoingEvent, SendFault, SendResult, format_attempt_log_detail,
 };
 use crate::http::preview::RequestPreview;
 use crate::net::SendError;
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, permanent_rule, rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, permanent_rule, rule_without_effect};
 use crate::settings::columns::{self, ColumnMapping};
 use crate::settings::path::PayloadValue;
 use crate::settings::upsert_key::UpsertKey;
@@ -46,8 +46,8 @@ pub(super) const RULES: &[OutcomeRule] = &[
         Cause::Missing,
         "there is no unique index on exactly the names in `upsert_key`",
     ),
-    rule(
-        Condition::Code(LATER_FAILED),
+    rule_without_effect(
+        RuleCondition::Code(LATER_FAILED),
         OutcomeClass::Transient(Cause::FailedWithBatch),
         "the event was skipped in favor of a later event with the same key, but the server rejected that event",
     ),
@@ -55,7 +55,7 @@ pub(super) const RULES: &[OutcomeRule] = &[
 
 /// Wraps a link that upserts by `key`. The link then receives only batches with complete, distinct and sorted keys, or
 /// a single test event, which it must check without storing it. Without a key, the link is returned unchanged.
-pub(super) fn wrap_client(
+pub(super) fn wrap_in_upsert_client(
     table: Arc<dyn DestinationClient>,
     key: Option<&UpsertKey>,
     columns: &ColumnMapping,
@@ -69,7 +69,7 @@ pub(super) fn wrap_client(
 }
 
 /// Returns the result of an event that the server accepted. `is_stored` is whether the event's row has its id.
-pub(super) fn accepted_result(is_stored: bool) -> EventSendResult {
+pub(super) fn stored_or_superseded_result(is_stored: bool) -> EventSendResult {
     EventSendResult {
         fault: None,
         detail: if is_stored { "" } else { SUPERSEDED }.to_owned(),
@@ -94,7 +94,7 @@ struct UpsertClient {
 }
 
 /// The value of one column of a key: its text, and whether it is a string. In BSON and `jsonb`, `1` and `"1"` differ.
-type KeyValue = (String, bool);
+type KeyColumnValue = (String, bool);
 
 #[async_trait]
 impl DestinationClient for UpsertClient {
@@ -121,21 +121,25 @@ impl DestinationClient for UpsertClient {
 impl UpsertClient {
     /// Checks the table. A missing key is only mentioned, because the default test event has no key.
     async fn send_test_event(&self, event: &OutgoingEvent<'_>) -> SendResult {
-        let mut reply = self.table.send(std::slice::from_ref(event)).await.for_event(0);
+        let mut reply = self
+            .table
+            .send(std::slice::from_ref(event))
+            .await
+            .for_event_at_index(0);
         if reply.fault.is_none() {
-            let detail = match self.event_key(event) {
+            let detail = match self.event_upsert_key(event) {
                 Ok(_) => TEST_NOT_STORED.to_owned(),
                 Err(reason) => format!("{TEST_NOT_STORED}; a real event would be a dead letter if {reason}"),
             };
-            reply.observed.detail = format_detail(&detail);
+            reply.observed.detail = format_attempt_log_detail(&detail);
         }
         reply
     }
 
     async fn write_latest_per_key(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
-        let keys: Vec<_> = batch.iter().map(|event| self.event_key(event)).collect();
+        let keys: Vec<_> = batch.iter().map(|event| self.event_upsert_key(event)).collect();
         // Order: write the keys in sorted order, so that concurrent batches lock rows in the same order.
-        let mut latest: BTreeMap<&[KeyValue], &OutgoingEvent<'_>> = BTreeMap::new();
+        let mut latest: BTreeMap<&[KeyColumnValue], &OutgoingEvent<'_>> = BTreeMap::new();
         for (event, key) in batch.iter().zip(&keys) {
             match key {
                 Ok(key) => {
@@ -160,7 +164,7 @@ impl UpsertClient {
         if reply.fault.is_some() && reply.events.is_empty() {
             return reply;
         }
-        let written: Vec<&[KeyValue]> = latest.into_keys().collect();
+        let written: Vec<&[KeyColumnValue]> = latest.into_keys().collect();
         let events = batch.iter().zip(&keys).map(|(event, key)| match key {
             Ok(key) => {
                 let index = written.partition_point(|other| *other < key.as_slice());
@@ -168,7 +172,7 @@ impl UpsertClient {
                 let is_written = rows.get(index).is_some_and(|row| row.event_id == event.event_id);
                 match (is_written, result.fault.is_some()) {
                     (true, _) => result,
-                    (false, false) => accepted_result(false),
+                    (false, false) => stored_or_superseded_result(false),
                     (false, true) => failed_result(LATER_FAILED, "a later event with the same key failed"),
                 }
             }
@@ -179,7 +183,7 @@ impl UpsertClient {
     }
 
     /// Returns an event's key, or the reason why it has none.
-    fn event_key(&self, event: &OutgoingEvent<'_>) -> Result<Vec<KeyValue>, String> {
+    fn event_upsert_key(&self, event: &OutgoingEvent<'_>) -> Result<Vec<KeyColumnValue>, String> {
         let columns = self
             .key
             .iter()

@@ -52,11 +52,11 @@ pub(super) enum ExitReason {
 
 /// A driver process, which is killed when this is dropped.
 pub(super) struct DriverProcess {
-    shared: Arc<ProcessShared>,
+    shared: Arc<DriverProcessInner>,
     _kill_on_drop: DropGuard,
 }
 
-struct ProcessShared {
+struct DriverProcessInner {
     outbox: mpsc::UnboundedSender<(Vec<u8>, Option<OwnedSemaphorePermit>)>,
     /// Sending a reason on this channel makes the node kill the child.
     kill: mpsc::Sender<String>,
@@ -100,7 +100,7 @@ impl DriverProcess {
             .spawn()?;
         let (outbox, frames) = mpsc::unbounded_channel();
         let (kill, kill_reason) = mpsc::channel(1);
-        let shared = Arc::new(ProcessShared {
+        let shared = Arc::new(DriverProcessInner {
             outbox,
             kill,
             exit: watch::Sender::new(None),
@@ -154,7 +154,7 @@ impl DriverProcess {
 }
 
 impl DriverSession {
-    pub(super) fn belongs_to(&self, child: &Arc<DriverProcess>) -> bool {
+    pub(super) fn runs_in_process(&self, child: &Arc<DriverProcess>) -> bool {
         Arc::ptr_eq(&self.child, child)
     }
 
@@ -196,7 +196,7 @@ impl Drop for DriverSession {
     }
 }
 
-impl ProcessShared {
+impl DriverProcessInner {
     fn send_command(&self, session: u64, call: u64, order: DriverCommand) {
         let message = MessageToChild {
             session,
@@ -260,7 +260,7 @@ impl ProcessState {
 
 /// Exchanges messages with the child until it exits or must be killed.
 async fn supervise(
-    shared: &Arc<ProcessShared>,
+    shared: &Arc<DriverProcessInner>,
     mut process: tokio::process::Child,
     frames: mpsc::UnboundedReceiver<(Vec<u8>, Option<OwnedSemaphorePermit>)>,
     mut kill_reason: mpsc::Receiver<String>,
@@ -277,7 +277,7 @@ async fn supervise(
     let reason = match violation {
         Some(reason) => reason,
         None => match timeout(EXIT_TIMEOUT, process.wait()).await {
-            Ok(Ok(status)) if is_termination(status) => return ExitReason::Terminated,
+            Ok(Ok(status)) if was_terminated_externally(status) => return ExitReason::Terminated,
             Ok(Ok(status)) => describe_exit(status, &stderr.await.unwrap_or_default(), has_started),
             Ok(Err(_)) | Err(_) => "it closed its pipe to the node".to_owned(),
         },
@@ -304,7 +304,7 @@ async fn write_frames(
 
 /// Handles the child's messages. Returns `None` when the pipe closes, or the reason to kill the child.
 async fn handle_child_messages(
-    shared: &Arc<ProcessShared>,
+    shared: &Arc<DriverProcessInner>,
     mut stdout: BufReader<ChildStdout>,
     has_started: &mut bool,
 ) -> Option<String> {
@@ -357,7 +357,7 @@ async fn read_stderr_tail(mut stderr: ChildStderr) -> String {
 
 /// Returns whether a service manager or an operator terminated the child. SIGKILL does not count, because the kernel
 /// also sends it when memory runs out.
-fn is_termination(status: ExitStatus) -> bool {
+fn was_terminated_externally(status: ExitStatus) -> bool {
     matches!(status.signal(), Some(libc::SIGTERM | libc::SIGINT | libc::SIGHUP))
 }
 

@@ -31,7 +31,7 @@ const CHILD_EXTRA_TIMEOUT: Duration = START_TIMEOUT.saturating_add(GRACE);
 /// The destination's session in the shared driver process, and the time from which that session counts as idle.
 type CachedSession = Mutex<Option<(Arc<DriverSession>, Instant)>>;
 
-pub(crate) struct DriverClient {
+pub(crate) struct DriverProcessClient {
     /// A `DestinationClient` for the same destination that runs in the node's own process. It is used only to get the
     /// batch limits and to display requests, and never connects.
     local: Arc<dyn DestinationClient>,
@@ -47,17 +47,17 @@ pub(crate) struct DriverClient {
     has_delivered: AtomicBool,
 }
 
-impl DriverClient {
+impl DriverProcessClient {
     /// Returns a `DestinationClient` that runs the requests of `local` in a driver process. Returns `local` itself if
     /// the destination type has no third-party driver, or if `net` has no driver processes.
-    pub(crate) fn wrap(
+    pub(crate) fn wrap_if_driver_based(
         local: Arc<dyn DestinationClient>,
         spec: &DestinationSpec,
         credential: &Bytes,
         net: &OutboundNetwork,
     ) -> Arc<dyn DestinationClient> {
         let Some(drivers) = net
-            .drivers()
+            .driver_pool()
             .filter(|_| super::KINDS.contains(&spec.kind.as_str()))
         else {
             return local;
@@ -92,7 +92,7 @@ impl DriverClient {
         child: Arc<DriverProcess>,
         batch: &[OutgoingEvent<'_>],
     ) -> SendResult {
-        let session = self.shared_session(&key, child);
+        let session = self.session_in_shared_process(&key, child);
         match self.send_with_timeout(&session, batch).await {
             Ok(reply) => {
                 if matches!(&reply.fault, Some(SendFault::Code(code)) if code == super::BLOCKED)
@@ -118,10 +118,11 @@ impl DriverClient {
         batch: &[OutgoingEvent<'_>],
     ) -> SendResult {
         lock(&self.session).take();
-        let session = self.spare_session(&key, child);
+        let session = self.session_in_spare_process(&key, child);
         match self.send_with_timeout(&session, batch).await {
             Ok(reply) => {
-                self.drivers.record_completion(&key, has_delivered_event(&reply));
+                self.drivers
+                    .record_quarantined_completion(&key, has_delivered_event(&reply));
                 reply
             }
             Err(ExitReason::Crashed(reason)) => {
@@ -156,18 +157,29 @@ impl DriverClient {
         Ok(reply)
     }
 
-    fn spare_session(&self, key: &DestinationKey, child: Arc<DriverProcess>) -> Arc<DriverSession> {
+    fn session_in_spare_process(
+        &self,
+        key: &DestinationKey,
+        child: Arc<DriverProcess>,
+    ) -> Arc<DriverSession> {
         let mut cached = lock(&self.spare_session);
-        let open = cached.upgrade().filter(|session| session.belongs_to(&child));
+        let open = cached.upgrade().filter(|session| session.runs_in_process(&child));
         let session = open
             .unwrap_or_else(|| Arc::new(child.open_session(key, self.open.clone(), self.streams.clone())));
         *cached = Arc::downgrade(&session);
         session
     }
 
-    fn shared_session(&self, key: &DestinationKey, child: Arc<DriverProcess>) -> Arc<DriverSession> {
+    fn session_in_shared_process(
+        &self,
+        key: &DestinationKey,
+        child: Arc<DriverProcess>,
+    ) -> Arc<DriverSession> {
         let mut cached = lock(&self.session);
-        if let Some((session, used)) = cached.as_mut().filter(|(session, _)| session.belongs_to(&child)) {
+        if let Some((session, used)) = cached
+            .as_mut()
+            .filter(|(session, _)| session.runs_in_process(&child))
+        {
             *used = Instant::now();
             return Arc::clone(session);
         }
@@ -182,7 +194,7 @@ impl DriverClient {
 }
 
 #[async_trait]
-impl DestinationClient for DriverClient {
+impl DestinationClient for DriverProcessClient {
     fn batch_limits(&self) -> BatchLimits {
         self.local.batch_limits()
     }

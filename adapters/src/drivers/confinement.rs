@@ -98,7 +98,7 @@ pub(super) fn confine_process(memory_bytes_max: u64) -> Result<(), Box<dyn Error
         return Err("the seccomp filter was installed but has no effect".into());
     }
     std::thread::Builder::new().spawn(move || {
-        while resident_bytes(&status).is_none_or(|bytes| bytes <= memory_bytes_max) {
+        while anonymous_resident_bytes(&status).is_none_or(|bytes| bytes <= memory_bytes_max) {
             std::thread::sleep(MEMORY_CHECK_INTERVAL);
         }
         std::process::exit(OUT_OF_MEMORY);
@@ -108,7 +108,7 @@ pub(super) fn confine_process(memory_bytes_max: u64) -> Result<(), Box<dyn Error
 
 /// Returns the size of the resident memory that is not backed by a file. Returns `None` in sandboxes that do not report
 /// it. Only the kernel's memory limit applies there.
-fn resident_bytes(status: &File) -> Option<u64> {
+fn anonymous_resident_bytes(status: &File) -> Option<u64> {
     let mut text = [0; 4096];
     let length = status.read_at(&mut text, 0).ok()?;
     let text = String::from_utf8_lossy(&text[..length]);

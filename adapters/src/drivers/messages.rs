@@ -15,7 +15,7 @@ use pushrail_model::outcome::Observed;
 use pushrail_model::time::Timestamp;
 use pushrail_model::trace::TraceContext;
 
-use crate::adapter::{EventSendResult, OutgoingEvent, SendFault, SendResult, format_detail};
+use crate::adapter::{EventSendResult, OutgoingEvent, SendFault, SendResult, format_attempt_log_detail};
 use crate::net::SendError;
 use crate::net::relay::calls::{RelayRequest, RelayResponse};
 
@@ -291,16 +291,16 @@ impl WireSendResult {
             let event = WireFailure::decode_length_delimited(&mut report.events).ok()?;
             events.push(EventSendResult {
                 fault: event.fault(),
-                detail: format_detail(&event.detail),
+                detail: format_attempt_log_detail(&event.detail),
             });
         }
         let kept = report.excerpt.len().min(EXCERPT_FAILED_BYTES_MAX);
         Some(SendResult {
             observed: Observed {
-                detail: format_detail(&report.failure.detail),
+                detail: format_attempt_log_detail(&report.failure.detail),
                 excerpt: Bytes::copy_from_slice(&report.excerpt[..kept]),
                 excerpt_cut: report.excerpt_cut || kept < report.excerpt.len(),
-                remote: format_detail(&report.remote),
+                remote: format_attempt_log_detail(&report.remote),
                 ..Observed::default()
             },
             fault: report.failure.fault(),
@@ -344,7 +344,7 @@ impl WireFailure {
         });
         Self {
             reason,
-            detail: format_detail(detail),
+            detail: format_attempt_log_detail(detail),
         }
     }
 

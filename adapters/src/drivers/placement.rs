@@ -12,11 +12,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use super::DriverConfig;
+use super::DriverProcessConfig;
 use super::child::{DriverProcess, ExitReason};
 use super::limits::{
     QUARANTINE_TTL, SPARE_MEMORY_DIVISOR, SPARE_TIME_SLICE, SPARE_WAIT, SPARES_MAX, SPARES_PER_GROUP_MAX,
-    shared_memory_bytes_max,
+    shared_process_memory_bytes_max,
 };
 use crate::fair_share::{FairShareLimiter, FairSharePermit};
 
@@ -71,10 +71,10 @@ pub(super) enum AssignedProcess {
 }
 
 impl DriverPool {
-    pub(crate) fn new(config: DriverConfig) -> Arc<Self> {
+    pub(crate) fn new(config: DriverProcessConfig) -> Arc<Self> {
         Arc::new(Self {
             program: config.program,
-            memory_bytes_max: shared_memory_bytes_max(config.attempts_max),
+            memory_bytes_max: shared_process_memory_bytes_max(config.attempts_max),
             spare_slots: FairShareLimiter::new(SPARES_MAX),
             isolated_slots: Arc::new(Semaphore::new(SPARES_PER_GROUP_MAX)),
             failing_slots: Arc::new(Semaphore::new(SPARES_PER_GROUP_MAX)),
@@ -118,7 +118,7 @@ impl DriverPool {
 
     /// Records that a request completed in the destination's own driver process. A suspected destination may then use
     /// the shared process again. An isolated destination may do so only if the request delivered an event.
-    pub(super) fn record_completion(&self, key: &DestinationKey, has_delivered: bool) {
+    pub(super) fn record_quarantined_completion(&self, key: &DestinationKey, has_delivered: bool) {
         let quarantined = &mut self.lock_state().quarantined;
         if has_delivered || matches!(quarantined.get(key), Some((QuarantineStatus::Suspected, _))) {
             quarantined.remove(key);

@@ -29,11 +29,11 @@ use crate::adapter::{DestinationClient, SendFault, SendResult};
 use crate::net::relay::calls::{RelayClient, RelayRequest, RelayResponse, RelayService, loopback_error};
 use crate::net::{NetConfig, OutboundNetwork, SendError};
 use crate::registry;
-use crate::send::{GRACE, send};
+use crate::send::{GRACE, send_catching_panics};
 
 /// Runs drivers until the parent process exits. The second command-line argument is the memory limit in bytes.
 pub fn run_driver_process() -> ExitCode {
-    if let Err(error) = start() {
+    if let Err(error) = confine_and_serve() {
         // The node reads standard error, and reports this message as the reason for the failed attempt.
         drop(writeln!(io::stderr(), "{error}"));
         return ExitCode::FAILURE;
@@ -42,7 +42,7 @@ pub fn run_driver_process() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn start() -> Result<(), Box<dyn Error>> {
+fn confine_and_serve() -> Result<(), Box<dyn Error>> {
     let memory_bytes_max = std::env::args().nth(2).unwrap_or_default().parse()?;
     // Write to the file descriptor directly. Rust's standard output is line-buffered, and would split a message at its
     // last line feed.
@@ -57,7 +57,7 @@ fn start() -> Result<(), Box<dyn Error>> {
     confine_process(memory_bytes_max)?;
     let (sender, messages) = mpsc::unbounded_channel();
     let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
-    thread.spawn(move || runtime.block_on(serve(parent, messages)))?;
+    thread.spawn(move || runtime.block_on(handle_parent_messages(parent, messages)))?;
     let mut input = io::stdin().lock();
     while let Ok(message) = read_message(&mut input) {
         sender.send(message).map_err(|_| "the event loop has ended")?;
@@ -77,7 +77,10 @@ fn read_message(input: &mut impl Read) -> io::Result<MessageToChild> {
 /// could not be opened.
 type WorkerSession = Result<(Arc<dyn DestinationClient>, Duration), Box<SendResult>>;
 
-async fn serve(parent: Arc<ParentPipe>, mut messages: mpsc::UnboundedReceiver<MessageToChild>) {
+async fn handle_parent_messages(
+    parent: Arc<ParentPipe>,
+    mut messages: mpsc::UnboundedReceiver<MessageToChild>,
+) {
     let mut sessions = HashMap::<u64, WorkerSession>::new();
     let mut heartbeat = tokio::time::interval(HEARTBEAT);
     heartbeat.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -108,7 +111,7 @@ async fn serve(parent: Arc<ParentPipe>, mut messages: mpsc::UnboundedReceiver<Me
             }
             (Some(DriverCommand::Send(WireBatch { events })), _) => {
                 if let Some(opened) = sessions.get(&session).cloned() {
-                    tokio::spawn(deliver(Arc::clone(&parent), call, opened, events));
+                    tokio::spawn(send_batch_and_report(Arc::clone(&parent), call, opened, events));
                 }
             }
             (Some(DriverCommand::Close(_)), _) => drop(sessions.remove(&session)),
@@ -137,14 +140,19 @@ fn open_session(destination: OpenSession, relay: RelayPipe) -> WorkerSession {
         credential: destination.credential,
         ..DestinationSpec::default()
     };
-    let link = registry::open(&spec, &net.with_parent_relay(RelayClient(Arc::new(relay))));
+    let link = registry::open_destination_client(&spec, &net.with_parent_relay(RelayClient(Arc::new(relay))));
     Ok((
         link.map_err(|invalid| SendResult::for_invalid_config(&invalid))?,
         total_timeout,
     ))
 }
 
-async fn deliver(parent: Arc<ParentPipe>, call: u64, session: WorkerSession, mut events: Vec<WireEvent>) {
+async fn send_batch_and_report(
+    parent: Arc<ParentPipe>,
+    call: u64,
+    session: WorkerSession,
+    mut events: Vec<WireEvent>,
+) {
     // Send a heartbeat, because encoding many large batches in succession would otherwise look like a hang.
     parent.send(&MessageFromChild::default());
     let details: Vec<_> = events.iter_mut().map(WireEvent::take_details).collect();
@@ -154,7 +162,7 @@ async fn deliver(parent: Arc<ParentPipe>, call: u64, session: WorkerSession, mut
         .collect();
     let reply = match session {
         Ok((link, _)) if batch.is_empty() => link.probe().await,
-        Ok((link, time_limit)) => send(link.as_ref(), &batch, time_limit + GRACE).await,
+        Ok((link, time_limit)) => send_catching_panics(link.as_ref(), &batch, time_limit + GRACE).await,
         Err(reply) => *reply,
     };
     parent.send(&MessageFromChild {

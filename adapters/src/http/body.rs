@@ -14,13 +14,13 @@ use hyper::body::{Frame, SizeHint};
 
 /// A request body that yields all its bytes in one frame. It fails instead if the caller has already abandoned the
 /// request.
-pub(crate) struct RequestBody {
+pub(crate) struct AbortableRequestBody {
     /// `None` if the request has no body, or if the body has already been returned.
     bytes: Option<Bytes>,
     exchange: Weak<()>,
 }
 
-impl RequestBody {
+impl AbortableRequestBody {
     /// Creates a request body that is sent only while `exchange` is alive. The caller must keep `exchange` until the
     /// response has arrived or the request is abandoned.
     pub(crate) fn new(exchange: &Arc<()>, bytes: Option<Bytes>) -> Self {
@@ -31,7 +31,7 @@ impl RequestBody {
     }
 }
 
-impl hyper::body::Body for RequestBody {
+impl hyper::body::Body for AbortableRequestBody {
     type Data = Bytes;
     type Error = h2::Error;
 

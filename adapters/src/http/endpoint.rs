@@ -14,7 +14,7 @@ const NAME_BYTES_MAX: usize = 253;
 const LABEL_BYTES_MAX: usize = 63;
 
 /// Parses and validates an HTTP URL. The input may contain secrets, so an error includes no part of it except the host.
-pub(crate) fn parse(text: &str) -> Result<Url, String> {
+pub(crate) fn parse_http_url(text: &str) -> Result<Url, String> {
     if text.len() > URL_BYTES_MAX {
         return Err(format!("must not be longer than {URL_BYTES_MAX} bytes"));
     }
@@ -50,7 +50,7 @@ pub(crate) fn join_path(base: &str, path: &str) -> Result<Url, String> {
     if base.contains('?') {
         return Err("must not have a query (?…), because Pushrail appends a path to this URL".to_owned());
     }
-    parse(&format!("{}/{path}", base.trim_end_matches('/')))
+    parse_http_url(&format!("{}/{path}", base.trim_end_matches('/')))
 }
 
 /// Parses and validates the URL of a server that uses a protocol other than HTTP.
@@ -85,7 +85,7 @@ pub(crate) fn parse_server_url(text: &str, schemes: &[&str], port: u16) -> Resul
                 .to_owned(),
         );
     }
-    check_options(url.query().unwrap_or_default())?;
+    reject_file_options(url.query().unwrap_or_default())?;
     let host = url.host_str().filter(|host| !host.is_empty()).ok_or_else(form)?;
     if host.starts_with('[') {
         Ok(url)
@@ -117,7 +117,7 @@ pub(crate) fn parse_server_urls(text: &str, schemes: &[&str], port: u16) -> Resu
 
 /// Rejects URL options that name files, such as `sslrootcert`. Clients such as `psql` accept these options, but the
 /// files are not on the node's machine.
-pub(crate) fn check_options(query: &str) -> Result<(), String> {
+pub(crate) fn reject_file_options(query: &str) -> Result<(), String> {
     const AUTHORITIES: [&str; 5] = ["sslrootcert", "tlscafile", "ssl-ca", "ssl_ca", "cacertfile"];
     const OWN: [&str; 8] = [
         "sslcert",
@@ -216,12 +216,12 @@ mod tests {
             ("http:///example.com/hooks", "http://example.com/hooks"),
             ("http://hooks/?next=app:///x", "http://hooks/?next=app:///x"),
         ] {
-            let url = parse(good).unwrap_or_else(|reason| panic!("{good}: {reason}"));
+            let url = parse_http_url(good).unwrap_or_else(|reason| panic!("{good}: {reason}"));
 
             assert_eq!(to_uri(&url).unwrap().to_string(), sent);
         }
         let long = format!("http://example.com/{}", "ä".repeat(1000));
-        assert!(to_uri(&parse(&long).unwrap()).is_ok());
+        assert!(to_uri(&parse_http_url(&long).unwrap()).is_ok());
     }
 
     #[test]
@@ -297,7 +297,7 @@ mod tests {
             ("https://1.2.3.4.5/", "not a URL"),
             (&format!("https://example.com/{}", "x".repeat(2048)), "2048"),
         ] {
-            let error = parse(invalid).unwrap_err();
+            let error = parse_http_url(invalid).unwrap_err();
 
             assert!(error.contains(reason), "{invalid}: {error}");
             assert!(!error.contains("hunter2"), "{error}");

@@ -12,7 +12,7 @@ use pushrail_model::limits;
 use crate::net::HttpResponse;
 
 /// Returns how many bytes of a body are kept, whether or not it is compressed.
-pub(crate) fn bytes_max(status: StatusCode) -> usize {
+pub(crate) fn excerpt_bytes_max(status: StatusCode) -> usize {
     if status.is_success() {
         limits::EXCERPT_DELIVERED_BYTES_MAX
     } else {
@@ -22,7 +22,7 @@ pub(crate) fn bytes_max(status: StatusCode) -> usize {
 
 /// Truncates the excerpt to its limit, dropping the bytes that were only read to interpret the response.
 pub(crate) fn truncate(response: &mut HttpResponse) {
-    let max = bytes_max(response.status);
+    let max = excerpt_bytes_max(response.status);
     if response.excerpt.len() > max {
         response.excerpt.truncate(max);
         response.excerpt_cut = true;
@@ -31,8 +31,8 @@ pub(crate) fn truncate(response: &mut HttpResponse) {
 
 /// Decompresses the response's excerpt, up to `needed` bytes or the usual limit, whichever is larger. A body that is
 /// binary or cannot be decompressed is replaced with `(not text)`.
-pub(crate) fn make_readable(response: &mut HttpResponse, needed: usize) {
-    let max = bytes_max(response.status).max(needed);
+pub(crate) fn decode_body_excerpt(response: &mut HttpResponse, needed: usize) {
+    let max = excerpt_bytes_max(response.status).max(needed);
     let packed = &response.excerpt;
     let coding = response.headers.get(CONTENT_ENCODING);
     let coding = coding.map(|coding| coding.as_bytes().to_ascii_lowercase());
@@ -102,7 +102,7 @@ mod tests {
             excerpt_cut: false,
             remote: String::new(),
         };
-        make_readable(&mut response, 0);
+        decode_body_excerpt(&mut response, 0);
         (response.excerpt, response.excerpt_cut)
     }
 

@@ -19,7 +19,7 @@ use hyper_util::client::legacy::connect::capture_connection;
 use hyper_util::client::legacy::{Client, Error as ClientError};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 
-use crate::http::body::RequestBody;
+use crate::http::body::AbortableRequestBody;
 use crate::http::lenient;
 use crate::net::connection_monitor::ConnectionUsage;
 use crate::net::connector::{HttpConnector, poll_with_served_flag};
@@ -47,7 +47,7 @@ pub(crate) type RawRequest = http::Request<Option<Bytes>>;
 /// A response. Its body is normally streamed. If the HTTP client could not parse the response and the lenient parser
 /// read it instead, the body is already in memory.
 pub(crate) type RawResponse = Response<Either<Incoming, Full<Bytes>>>;
-type HyperClient = Client<HttpConnector, RequestBody>;
+type HyperClient = Client<HttpConnector, AbortableRequestBody>;
 
 /// The HTTP client of one `DestinationClient` (a configured destination), with its connection pool.
 pub(crate) struct PooledHttpClient {
@@ -69,7 +69,7 @@ impl PooledHttpClient {
 
     /// Returns the last TLS alert that the receiver sent after a handshake, unless it arrived before `started_at`.
     pub(crate) fn tls_alert_since(&self, started_at: Instant) -> Option<rustls::Error> {
-        self.connector.last_alert().received_since(started_at)
+        self.connector.last_tls_alert().received_since(started_at)
     }
 
     /// Sends a request, and retries it once if a connection problem prevented the response.
@@ -162,7 +162,7 @@ async fn send_once(
     // The request's body holds a weak reference to `exchange`, which is dropped when this function returns or is
     // cancelled. After that, the body is no longer sent.
     let exchange = Arc::new(());
-    let mut request = request.map(|bytes| RequestBody::new(&exchange, bytes));
+    let mut request = request.map(|bytes| AbortableRequestBody::new(&exchange, bytes));
     let captured = capture_connection(&mut request);
     let mut sending = pin!(client.request(request));
     let started_at = Instant::now();

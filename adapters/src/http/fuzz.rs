@@ -115,7 +115,7 @@ fn compressed_body_excerpt_is_bounded() {
         for coding in ["gzip", "deflate"] {
             let headers = [(CONTENT_ENCODING, HeaderValue::from_static(coding))];
             let mut response = response(headers.into_iter().collect(), body);
-            excerpt::make_readable(&mut response, 0);
+            excerpt::decode_body_excerpt(&mut response, 0);
             assert!(response.excerpt.len() <= limits::EXCERPT_FAILED_BYTES_MAX);
         }
     });
@@ -134,7 +134,7 @@ fn accepted_url_has_host_and_no_password() {
         .with_bytes_max(limits::SETTINGS_BYTES_MAX)
         .with_memory_limit(256 * 1024, 64)
         .run_text(|text| {
-            let http = endpoint::parse(text).inspect(|url| assert!(endpoint::to_uri(url).is_ok()));
+            let http = endpoint::parse_http_url(text).inspect(|url| assert!(endpoint::to_uri(url).is_ok()));
             let servers = endpoint::parse_server_urls(text, &["nats"], 4222).unwrap_or_default();
             for url in servers.iter().chain(&http) {
                 assert!(url.has_host() && url.username().is_empty() && url.password().is_none());

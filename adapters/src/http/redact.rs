@@ -56,7 +56,7 @@ impl SecretRedactor {
         for secret in secrets.filter(|secret| secret.len() >= LENGTH_MIN) {
             patterns.extend(base64_patterns(secret.as_bytes()));
             // The secret may itself contain escapes, like the signature in a URL, so also search for its decoded forms.
-            for text in DecodedText::decoding_layers(secret.as_bytes(), false) {
+            for text in UnescapedText::decoding_layers(secret.as_bytes(), false) {
                 // Forms and queries write a space as a plus sign.
                 for (from, to) in [(b' ', b'+'), (b'+', b' ')] {
                     let bytes = text.bytes.iter();
@@ -134,7 +134,7 @@ impl SecretRedactor {
         if self.patterns.is_empty() || body.is_empty() {
             return found;
         }
-        for text in DecodedText::decoding_layers(body, truncated) {
+        for text in UnescapedText::decoding_layers(body, truncated) {
             if !self.pieces.is_empty() {
                 let windows = text.bytes.windows(PIECE_BYTES).enumerate();
                 let pieces = windows.filter(|(_, window)| self.pieces.contains(*window));
@@ -184,14 +184,14 @@ fn hex_digits(byte: u8) -> impl Iterator<Item = char> {
 }
 
 /// A text whose escapes have been decoded, with the position of each of its bytes in the original text.
-struct DecodedText<'a> {
+struct UnescapedText<'a> {
     bytes: Cow<'a, [u8]>,
     /// The position of each decoded byte in the original text, with an extra entry for the end. The list is empty if
     /// this is the original text.
     starts: Vec<usize>,
 }
 
-impl<'a> DecodedText<'a> {
+impl<'a> UnescapedText<'a> {
     /// Returns the original text, followed by the text after each further layer of escapes has been decoded.
     fn decoding_layers(original: &'a [u8], truncated: bool) -> impl Iterator<Item = Self> {
         let first = Self {

@@ -24,7 +24,7 @@ pub struct GeneratedKey {
 }
 
 /// Generates a key. This can take seconds, so call it on a thread that may block.
-pub fn generate() -> Result<GeneratedKey, String> {
+pub fn generate_key() -> Result<GeneratedKey, String> {
     let key = rsa::PrivateKey::new(&mut rand::rng(), KEY_BITS).map_err(|error| error.to_string())?;
     let private = key.to_pkcs8_der().map_err(|error| error.to_string())?;
     let private = private.as_bytes().to_vec();
@@ -36,8 +36,8 @@ pub fn generate() -> Result<GeneratedKey, String> {
     })
 }
 
-/// Returns a token with these claims, signed with a private key from [`generate`].
-pub fn sign(key_id: &str, private: &[u8], claims: &Value) -> Result<String, String> {
+/// Returns a token with these claims, signed with a private key from [`generate_key`].
+pub fn sign_token(key_id: &str, private: &[u8], claims: &Value) -> Result<String, String> {
     let token = RsaSigningKey::from_pkcs8(private)?.sign_token(Some(key_id), claims);
     token.ok_or_else(|| "signing failed".to_owned())
 }

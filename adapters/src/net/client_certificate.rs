@@ -23,7 +23,7 @@ use crate::net::resumption::TlsSessionCache;
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::{FieldValues, ValidatedConfig};
 use crate::settings::{Credential, InvalidField};
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 
 /// The maximum number of certificates in a chain. Real chains have two to four.
 const CHAIN_MAX: usize = 8;
@@ -43,7 +43,7 @@ pub(crate) const CERTIFICATE: FieldSpec = FieldSpec {
             }
         },
     }),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The client certificate for a server that requires mutual TLS, with its intermediate certificates, if any. \
            Provide the contents of the PEM file, not its path.",
     example: "-----BEGIN CERTIFICATE-----",
@@ -62,7 +62,7 @@ pub(crate) const KEY: FieldSpec = FieldSpec {
             }
         },
     }),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The private key of `client_certificate`. If one file contains both the certificate and the key, put its \
            contents in both fields.",
     example: "-----BEGIN PRIVATE KEY-----",
@@ -96,7 +96,7 @@ pub fn remove_from_credential(credential: Bytes) -> Bytes {
 
 /// Returns the name of a certificate field that the credential mentions. Nodes that support only data format 2 reject
 /// these fields, even if they are empty.
-pub(crate) fn format_3_field(credential: &Credential) -> Option<&'static str> {
+pub(crate) fn field_requiring_format_3(credential: &Credential) -> Option<&'static str> {
     let paths = [(CERTIFICATE.name, CERTIFICATE_PATH), (KEY.name, KEY_PATH)];
     let mentioned = paths
         .into_iter()

@@ -21,7 +21,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use crate::net::proxy::{EgressProxy, TunnelError};
 use crate::net::reachability::{ConnectionObserver, Reachability};
 use crate::net::resolver::{GuardedResolver, ResolveError};
-use crate::net::silent::{SilentAddresses, TrackedTcpStream};
+use crate::net::silent::{ResponseTrackingStream, UnresponsiveAddresses};
 
 /// The maximum number of addresses that are tried for one name. They include both IPv4 and IPv6 if the name has both.
 const ADDRESSES_MAX: usize = 8;
@@ -66,7 +66,7 @@ pub(crate) struct TcpConnector {
     pub(crate) limit: Duration,
     /// A connection is closed if its peer accepts no data for this long.
     pub(crate) tcp_user_timeout: Duration,
-    pub(crate) silent: SilentAddresses,
+    pub(crate) silent: UnresponsiveAddresses,
     pub(crate) observer: Option<ConnectionObserver>,
 }
 
@@ -74,12 +74,12 @@ impl TcpConnector {
     /// Connects to a host before `deadline`, and then calls `handshake` with the connection and a description of its
     /// peer. If a handshake stalls, the host's next address is tried concurrently. The caller must limit the time for
     /// handshakes.
-    pub(crate) async fn open<T, E, F: Future<Output = Result<T, E>>>(
+    pub(crate) async fn connect_and_handshake<T, E, F: Future<Output = Result<T, E>>>(
         &self,
         host: &str,
         port: u16,
         deadline: Instant,
-        handshake: impl Fn(TrackedTcpStream, String) -> F,
+        handshake: impl Fn(ResponseTrackingStream, String) -> F,
     ) -> Result<Result<T, E>, ConnectError> {
         let report = |reachability| {
             if let (Some(observer), Some(reachability)) = (&self.observer, reachability) {
@@ -89,7 +89,7 @@ impl TcpConnector {
         let found = self.resolve(host, port, deadline).await;
         let mut left = found.inspect_err(|error| report(Reachability::from_lookup_error(error)))?;
         let silent = (left.len() > 1).then_some(&self.silent);
-        let first = timeout_at(deadline, self.connect(&mut left, silent, deadline)).await;
+        let first = timeout_at(deadline, self.connect_to_any_address(&mut left, silent, deadline)).await;
         let first = first.unwrap_or(Err(ConnectError::TimedOut(self.limit)));
         report(Some(Reachability::from_connection(&first)));
         let (tcp, remote) = first?;
@@ -99,7 +99,7 @@ impl TcpConnector {
             let has_more = !left.is_empty();
             let next = async {
                 sleep(HANDSHAKE_HEAD_START.min(self.limit / 4)).await;
-                self.connect(&mut left, silent, deadline).await
+                self.connect_to_any_address(&mut left, silent, deadline).await
             };
             tokio::select! {
                 Some(done) = handshakes.next() => if done.is_ok() || handshakes.is_empty() {
@@ -117,7 +117,11 @@ impl TcpConnector {
             Ok(addresses) => addresses,
             Err(error) => return Reachability::from_lookup_error(&error),
         };
-        let result = timeout_at(deadline, self.connect(&mut addresses, None, deadline)).await;
+        let result = timeout_at(
+            deadline,
+            self.connect_to_any_address(&mut addresses, None, deadline),
+        )
+        .await;
         Some(
             result
                 .as_ref()
@@ -135,17 +139,17 @@ impl TcpConnector {
         let found = timeout_at(deadline, self.resolver.resolve_allowed(host)).await;
         let found = found.map_err(|_| ConnectError::TimedOut(self.limit))??;
         let mut addresses = interleave_address_families(&found, port);
-        self.silent.sort_silent_last(&mut addresses);
+        self.silent.sort_unresponsive_last(&mut addresses);
         Ok(addresses)
     }
 
     /// Connects to one of these addresses, and removes it from the list.
-    async fn connect(
+    async fn connect_to_any_address(
         &self,
         addresses: &mut Vec<SocketAddr>,
-        silent: Option<&SilentAddresses>,
+        silent: Option<&UnresponsiveAddresses>,
         deadline: Instant,
-    ) -> Result<(TrackedTcpStream, String), ConnectError> {
+    ) -> Result<(ResponseTrackingStream, String), ConnectError> {
         let ((stream, address), through) = match &self.proxy {
             None => (race_connections(addresses).await?, String::new()),
             Some(proxy) => {
@@ -159,7 +163,7 @@ impl TcpConnector {
         set_tcp_user_timeout(&stream, self.tcp_user_timeout);
         enable_keepalive(&stream).ok();
         Ok((
-            TrackedTcpStream::new(stream, address, silent),
+            ResponseTrackingStream::new(stream, address, silent),
             format!("{address}{through}"),
         ))
     }
@@ -292,12 +296,12 @@ pub(crate) struct RemoteAddress(pub(crate) String);
 
 /// An open connection.
 pub(crate) struct TcpConnection {
-    io: TokioIo<TrackedTcpStream>,
+    io: TokioIo<ResponseTrackingStream>,
     remote: RemoteAddress,
 }
 
 impl TcpConnection {
-    pub(crate) fn new(tcp: TrackedTcpStream, remote: String) -> Self {
+    pub(crate) fn new(tcp: ResponseTrackingStream, remote: String) -> Self {
         Self {
             io: TokioIo::new(tcp),
             remote: RemoteAddress(remote),

@@ -136,7 +136,7 @@ impl HttpConnector {
     }
 
     /// Returns the last TLS alert on any of this link's connections.
-    pub(crate) fn last_alert(&self) -> &LastTlsAlert {
+    pub(crate) fn last_tls_alert(&self) -> &LastTlsAlert {
         &self.link.last_alert
     }
 
@@ -168,7 +168,7 @@ impl SharedConnectorState {
     }
 
     /// Connects to a URL's host within the connect timeout, with TLS if its scheme is `https`.
-    async fn open(
+    async fn open_connection(
         &self,
         uri: &Uri,
         link: &ReceiverState,
@@ -194,7 +194,12 @@ impl SharedConnectorState {
         };
         let limit = self.tcp_connector.limit;
         let deadline = Instant::now() + limit;
-        let opened = timeout_at(deadline, self.tcp_connector.open(host, port, deadline, handshake)).await;
+        let opened = timeout_at(
+            deadline,
+            self.tcp_connector
+                .connect_and_handshake(host, port, deadline, handshake),
+        )
+        .await;
         Ok(opened.unwrap_or(Err(ConnectError::TimedOut(limit)))??)
     }
 
@@ -221,7 +226,7 @@ impl Service<Uri> for HttpConnector {
         let Self { shared, link, reuse } = self.clone();
         let served = SERVED.try_with(Arc::clone).unwrap_or_default();
         Box::pin(async move {
-            let stream = shared.open(&uri, &link).await?;
+            let stream = shared.open_connection(&uri, &link).await?;
             // Order: check the limit before counting this connection.
             let has_room = shared.has_pool_capacity();
             let mut counted = vec![Arc::clone(&shared.open)];

@@ -16,18 +16,19 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
 const IDLE_CONNECTIONS_MAX: usize = limits::DESTINATION_CONCURRENCY_MAX as usize;
 
 /// Limits the idle connections of all destinations together.
-static SLOTS: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(open_files::idle_streams_max()));
+static SLOTS: LazyLock<Semaphore> =
+    LazyLock::new(|| Semaphore::new(open_files::idle_non_http_connections_max()));
 
 /// The idle connections of one destination.
-pub(crate) struct IdlePool<T>(Mutex<Vec<(T, Instant, SemaphorePermit<'static>)>>);
+pub(crate) struct IdleConnectionPool<T>(Mutex<Vec<(T, Instant, SemaphorePermit<'static>)>>);
 
-impl<T> Default for IdlePool<T> {
+impl<T> Default for IdleConnectionPool<T> {
     fn default() -> Self {
         Self(Mutex::default())
     }
 }
 
-impl<T: Send + 'static> IdlePool<T> {
+impl<T: Send + 'static> IdleConnectionPool<T> {
     /// Takes the most recently used connection for which `is_usable` returns true.
     pub(crate) fn take(&self, is_usable: impl Fn(&T) -> bool) -> Option<T> {
         let mut connections = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -63,7 +64,7 @@ mod tests {
 
     #[tokio::test]
     async fn full_pool_closes_oldest_connection() {
-        let idle = Arc::<IdlePool<usize>>::default();
+        let idle = Arc::<IdleConnectionPool<usize>>::default();
 
         (0..=IDLE_CONNECTIONS_MAX).for_each(|connection| idle.put(connection));
 

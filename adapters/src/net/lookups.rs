@@ -35,9 +35,9 @@ pub(crate) type LookupResult = Result<Arc<[IpAddr]>, Arc<str>>;
 
 /// Looks names up. Clones share the limits.
 #[derive(Clone)]
-pub(crate) struct DnsLookups(Arc<LookupsInner>);
+pub(crate) struct LimitedDnsResolver(Arc<ResolverInner>);
 
-struct LookupsInner {
+struct ResolverInner {
     resolve: Box<dyn Fn(&str) -> LookupResult + Send + Sync>,
     slow_after: Duration,
     fast: Arc<Semaphore>,
@@ -61,14 +61,14 @@ type LookupPermits = (
     Option<Result<OwnedSemaphorePermit, AcquireError>>,
 );
 
-impl DnsLookups {
+impl LimitedDnsResolver {
     /// Uses the system's resolver.
     pub(crate) fn with_system_resolver() -> Self {
         Self::new(system_lookup, SLOW_AFTER)
     }
 
     fn new(resolve: impl Fn(&str) -> LookupResult + Send + Sync + 'static, slow_after: Duration) -> Self {
-        Self(Arc::new(LookupsInner {
+        Self(Arc::new(ResolverInner {
             resolve: Box::new(resolve),
             slow_after,
             fast: Arc::new(Semaphore::new(FAST_LOOKUPS_MAX)),
@@ -98,7 +98,7 @@ impl DnsLookups {
     }
 }
 
-impl LookupsInner {
+impl ResolverInner {
     fn lock_state(&self) -> MutexGuard<'_, LookupState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -10,10 +10,13 @@ const PEERS_MAX: usize = 512;
 
 /// Returns the maximum number of idle HTTP connections to keep for reuse. Without an idle connection, a request needs a
 /// TLS handshake, so these connections get all of the file descriptors that no other limit claims.
-pub(super) fn idle_http_max() -> usize {
+pub(super) fn idle_http_connections_max() -> usize {
     // The two client ports each accept connections up to an eighth of the limit.
-    let claimed =
-        open_files_limit() / 4 + PEERS_MAX + 2 * relayed_connections_max() + idle_streams_max() + RESERVED;
+    let claimed = open_files_limit() / 4
+        + PEERS_MAX
+        + 2 * relayed_connections_max()
+        + idle_non_http_connections_max()
+        + RESERVED;
     open_files_limit()
         .saturating_sub(claimed)
         .max(open_files_limit() / 8)
@@ -21,7 +24,7 @@ pub(super) fn idle_http_max() -> usize {
 }
 
 /// Returns the maximum number of idle non-HTTP connections to keep for reuse.
-pub(super) fn idle_streams_max() -> usize {
+pub(super) fn idle_non_http_connections_max() -> usize {
     (open_files_limit() / 32).min(4096)
 }
 

@@ -36,7 +36,10 @@ pub(crate) struct ServiceRecords {
 }
 
 /// Looks up a service's SRV and TXT records. It is not an error if there are no TXT records.
-pub(crate) async fn look_up(service: &DnsService, time_limit: Duration) -> Result<ServiceRecords, SendError> {
+pub(crate) async fn look_up_srv_and_txt(
+    service: &DnsService,
+    time_limit: Duration,
+) -> Result<ServiceRecords, SendError> {
     let name = format!("_{}._tcp.{}", service.name, service.domain);
     let found = timeout(time_limit, query_records(&name, &service.domain)).await;
     let found = found.unwrap_or_else(|_| Err(format!("no response within {time_limit:?}").into()));

@@ -17,7 +17,7 @@ use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::adapter::{SendFault, SendResult, format_detail};
+use crate::adapter::{SendFault, SendResult, format_attempt_log_detail};
 use crate::fair_share::FairSharePermit;
 use crate::net::client_certificate::alerts::CLOSED_AFTER_HANDSHAKE;
 use crate::net::relay::calls::{ConnectRequest, RelayEndpoint, RelayRequest, RelayResponse, RelayService};
@@ -48,13 +48,13 @@ struct RelayInner {
     tenant: String,
     closed: CancellationToken,
     on_flood: Box<dyn Fn() + Send + Sync>,
-    last: Mutex<LastConnection>,
+    last: Mutex<LastConnectionOutcome>,
 }
 
 /// The server address and the error, if any, of the relay's most recent connection. They are added to the driver's
 /// reply, because the driver sees only that its connection was closed.
 #[derive(Default)]
-struct LastConnection {
+struct LastConnectionOutcome {
     remote: String,
     failure: Option<SendError>,
 }
@@ -90,7 +90,7 @@ impl DriverRelay {
 
     /// Connects to a server, and returns a loopback port that accepts one connection from the driver and forwards it to
     /// that server.
-    async fn connect(&self, connect: ConnectRequest) -> Result<RelayEndpoint, SendError> {
+    async fn open_forwarding_port(&self, connect: ConnectRequest) -> Result<RelayEndpoint, SendError> {
         let time_limit = Duration::from_micros(connect.timeout_micros).min(self.inner.streams.total_timeout);
         let port = u16::try_from(connect.port).unwrap_or_default();
         let upstream = self
@@ -162,13 +162,16 @@ impl RelayService for DriverRelay {
         };
         if let Some(SendError { fault, detail }) = last.failure.take_if(explains) {
             reply.fault = Some(fault);
-            reply.observed.detail = format_detail(&detail);
+            reply.observed.detail = format_attempt_log_detail(&detail);
         }
     }
 
     async fn call(&self, call: RelayRequest) -> Result<RelayResponse, SendError> {
         match call {
-            RelayRequest::Connect(connect) => self.connect(connect).await.map(RelayResponse::Endpoint),
+            RelayRequest::Connect(connect) => self
+                .open_forwarding_port(connect)
+                .await
+                .map(RelayResponse::Endpoint),
             RelayRequest::Socks(tls) => {
                 let start = || self.start_socks(TlsMode::try_from(tls).unwrap_or(TlsMode::Verified));
                 let endpoint = self.socks.get_or_try_init(start).await?;
@@ -177,7 +180,7 @@ impl RelayService for DriverRelay {
             RelayRequest::Discover(service) => {
                 let _permit = self.inner.acquire_permit()?;
                 let streams = &self.inner.streams;
-                let found = records::look_up(&service, streams.tcp_connector.limit).await;
+                let found = records::look_up_srv_and_txt(&service, streams.tcp_connector.limit).await;
                 found.map(RelayResponse::Records)
             }
         }
@@ -186,7 +189,8 @@ impl RelayService for DriverRelay {
 
 impl RelayInner {
     async fn serve_socks(&self, mut driver: TcpStream, login: &SocksCredentials, tls: TlsMode) {
-        let Ok(Ok(Some((host, port)))) = timeout(DRIVER_TIMEOUT, socks::accept(&mut driver, login)).await
+        let Ok(Ok(Some((host, port)))) =
+            timeout(DRIVER_TIMEOUT, socks::accept_connect_request(&mut driver, login)).await
         else {
             return;
         };
@@ -270,7 +274,7 @@ impl RelayInner {
         tokio::spawn(self.closed.clone().run_until_cancelled_owned(task));
     }
 
-    fn lock_last_connection(&self) -> MutexGuard<'_, LastConnection> {
+    fn lock_last_connection(&self) -> MutexGuard<'_, LastConnectionOutcome> {
         self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

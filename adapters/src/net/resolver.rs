@@ -6,11 +6,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::net::guard::{AddressGuard, BlockedAddress};
-use crate::net::lookups::{DnsLookups, LookupResult};
+use crate::net::lookups::{LimitedDnsResolver, LookupResult};
 
 /// The source of addresses.
 #[derive(Clone, Debug, Default)]
-pub enum NameSource {
+pub enum DnsSource {
     /// The system's resolver.
     #[default]
     System,
@@ -29,11 +29,11 @@ pub trait AddressSource: fmt::Debug + Send + Sync {
 /// Resolves names and filters the addresses through the guard.
 #[derive(Clone)]
 pub(crate) struct GuardedResolver {
-    names: NameSource,
+    names: DnsSource,
     guard: AddressGuard,
-    lookups: DnsLookups,
+    lookups: LimitedDnsResolver,
     /// Separate lookups for the operator's own names, so that customers' names cannot delay them.
-    operator_lookups: DnsLookups,
+    operator_lookups: LimitedDnsResolver,
 }
 
 /// A host has no allowed address.
@@ -48,12 +48,12 @@ pub(crate) enum ResolveError {
 }
 
 impl GuardedResolver {
-    pub(crate) fn new(names: NameSource, guard: AddressGuard) -> Self {
+    pub(crate) fn new(names: DnsSource, guard: AddressGuard) -> Self {
         Self {
             names,
             guard,
-            lookups: DnsLookups::with_system_resolver(),
-            operator_lookups: DnsLookups::with_system_resolver(),
+            lookups: LimitedDnsResolver::with_system_resolver(),
+            operator_lookups: LimitedDnsResolver::with_system_resolver(),
         }
     }
 
@@ -72,18 +72,18 @@ impl GuardedResolver {
         self.resolve(&self.operator_lookups, host).await
     }
 
-    async fn resolve(&self, lookups: &DnsLookups, host: &str) -> LookupResult {
+    async fn resolve(&self, lookups: &LimitedDnsResolver, host: &str) -> LookupResult {
         let bare = host.trim_start_matches('[').trim_end_matches(']');
         if let Ok(address) = bare.parse::<IpAddr>() {
             return Ok([address].into());
         }
         match &self.names {
-            NameSource::System => lookups.resolve(host).await,
-            NameSource::Static(known) => match known.get(host) {
+            DnsSource::System => lookups.resolve(host).await,
+            DnsSource::Static(known) => match known.get(host) {
                 Some(addresses) => Ok(addresses.as_slice().into()),
                 None => Err("host name not found".into()),
             },
-            NameSource::Custom(source) => Ok(source.addresses(host).into()),
+            DnsSource::Custom(source) => Ok(source.addresses(host).into()),
         }
     }
 }

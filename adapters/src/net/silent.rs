@@ -23,17 +23,17 @@ const ADDRESSES_MAX: usize = 1024;
 /// The addresses that accepted a connection but sent nothing, each with the time when that last happened. Clones share
 /// the list.
 #[derive(Clone, Default)]
-pub(crate) struct SilentAddresses(Arc<Mutex<BTreeMap<SocketAddr, Instant>>>);
+pub(crate) struct UnresponsiveAddresses(Arc<Mutex<BTreeMap<SocketAddr, Instant>>>);
 
 /// A TCP connection that records its address as silent if it is dropped before a byte arrives.
-pub(crate) struct TrackedTcpStream {
+pub(crate) struct ResponseTrackingStream {
     stream: TcpStream,
-    awaited: Option<(SilentAddresses, SocketAddr)>,
+    awaited: Option<(UnresponsiveAddresses, SocketAddr)>,
 }
 
-impl SilentAddresses {
+impl UnresponsiveAddresses {
     /// Moves silent addresses to the end, with the most recently silent one last.
-    pub(crate) fn sort_silent_last(&self, addresses: &mut [SocketAddr]) {
+    pub(crate) fn sort_unresponsive_last(&self, addresses: &mut [SocketAddr]) {
         let silent = self.lock();
         addresses
             .sort_by_cached_key(|address| silent.get(address).filter(|at| at.elapsed() < SILENT_ADDRESS_TTL));
@@ -54,9 +54,9 @@ impl SilentAddresses {
     }
 }
 
-impl TrackedTcpStream {
+impl ResponseTrackingStream {
     /// Wraps a connection to `address`. If `list` is `None`, the address is never recorded as silent.
-    pub(crate) fn new(stream: TcpStream, address: SocketAddr, list: Option<&SilentAddresses>) -> Self {
+    pub(crate) fn new(stream: TcpStream, address: SocketAddr, list: Option<&UnresponsiveAddresses>) -> Self {
         let awaited = list.map(|list| (list.clone(), address));
         Self { stream, awaited }
     }
@@ -68,7 +68,7 @@ impl TrackedTcpStream {
     }
 }
 
-impl Drop for TrackedTcpStream {
+impl Drop for ResponseTrackingStream {
     fn drop(&mut self) {
         if let Some((list, address)) = &self.awaited {
             list.add(*address);
@@ -76,7 +76,7 @@ impl Drop for TrackedTcpStream {
     }
 }
 
-impl AsyncRead for TrackedTcpStream {
+impl AsyncRead for ResponseTrackingStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -93,7 +93,7 @@ impl AsyncRead for TrackedTcpStream {
     }
 }
 
-impl AsyncWrite for TrackedTcpStream {
+impl AsyncWrite for ResponseTrackingStream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(cx, bytes)
     }
@@ -126,11 +126,11 @@ mod tests {
     #[test]
     fn silent_addresses_sort_last_and_are_bounded() {
         let address = |port| SocketAddr::from(([192, 0, 2, 1], port));
-        let list = SilentAddresses::default();
+        let list = UnresponsiveAddresses::default();
         (100..2000).chain([2, 1]).for_each(|port| list.add(address(port)));
         let mut addresses = [1, 2, 4, 3].map(address);
 
-        list.sort_silent_last(&mut addresses);
+        list.sort_unresponsive_last(&mut addresses);
 
         assert_eq!(addresses, [4, 3, 2, 1].map(address));
         assert_eq!(list.lock().len(), ADDRESSES_MAX);

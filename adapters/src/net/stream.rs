@@ -13,7 +13,7 @@ use crate::adapter::SendFault;
 use crate::fair_share::FairShareLimiter;
 use crate::net::client_certificate::ClientCertificate;
 use crate::net::connect::TcpConnector;
-use crate::net::silent::TrackedTcpStream;
+use crate::net::silent::ResponseTrackingStream;
 use crate::net::trust;
 use crate::net::{SendError, classify_connect_error};
 
@@ -35,7 +35,7 @@ pub(crate) enum TlsMode {
 
 /// An open connection and its peer's address.
 pub(crate) struct PlainConnection {
-    pub(crate) tcp: TrackedTcpStream,
+    pub(crate) tcp: ResponseTrackingStream,
     pub(crate) remote: String,
 }
 
@@ -72,10 +72,13 @@ impl StreamConnector {
         host: &str,
         port: u16,
         until: Instant,
-        handshake: impl Fn(TrackedTcpStream, String) -> F,
+        handshake: impl Fn(ResponseTrackingStream, String) -> F,
     ) -> Result<T, SendError> {
         let deadline = until.min(Instant::now() + self.tcp_connector.limit);
-        let opened = self.tcp_connector.open(host, port, deadline, handshake).await;
+        let opened = self
+            .tcp_connector
+            .connect_and_handshake(host, port, deadline, handshake)
+            .await;
         opened.map_err(|error| SendError {
             fault: classify_connect_error(&error),
             detail: format!("{host}:{port}: {error}"),
@@ -90,7 +93,7 @@ impl StreamConnector {
         port: u16,
         until: Instant,
     ) -> Result<(Box<dyn AsyncStream>, String), SendError> {
-        let handshake = |tcp: TrackedTcpStream, remote| async move {
+        let handshake = |tcp: ResponseTrackingStream, remote| async move {
             let io: Box<dyn AsyncStream> = match tls {
                 TlsMode::Off => Box::new(tcp),
                 TlsMode::Verified | TlsMode::Unchecked => self.start_tls(tcp, tls, host, until).await?,

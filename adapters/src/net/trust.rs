@@ -14,7 +14,7 @@ use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
 use crate::settings::value_type::{TextFormat, ValueType};
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 
 /// The setting for servers with a private certificate authority.
 pub(crate) const CA_CERTIFICATE: FieldSpec = FieldSpec {
@@ -23,7 +23,7 @@ pub(crate) const CA_CERTIFICATE: FieldSpec = FieldSpec {
         description: "certificates in PEM format",
         check: |text| parse_certificates(text).map(drop),
     }),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "A certificate to trust in addition to the public certificate authorities: either a private authority's \
          certificate or the server's own. Provide the contents of the PEM file, not its path.",
     example: "-----BEGIN CERTIFICATE-----",
@@ -68,7 +68,7 @@ pub fn tls_config(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
 /// Like [`tls_config`], but skips the host name check for a certificate that is trusted because of `extra`. A
 /// certificate from a public authority must still match the server's name, because anyone can get one for their own
 /// domain.
-pub fn tls_config_for_any_name(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
+pub fn tls_config_with_lax_name_check(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
     build_tls_config(extra, HostNameCheck::AnyIfPrivate)
 }
 
@@ -192,9 +192,8 @@ impl ServerCertVerifier for CertificateVerifier {
                 | CertificateError::Other(_)
                 | CertificateError::NotValidForNameContext { .. },
             )) if self.listed.contains(end_entity) => match self.names {
-                HostNameCheck::Checked => {
-                    check_name(end_entity, server_name).map(|()| ServerCertVerified::assertion())
-                }
+                HostNameCheck::Checked => check_certificate_host_name(end_entity, server_name)
+                    .map(|()| ServerCertVerified::assertion()),
                 HostNameCheck::AnyIfPrivate => Ok(ServerCertVerified::assertion()),
             },
             Err(error) if self.names == HostNameCheck::AnyIfPrivate => {
@@ -241,7 +240,10 @@ impl ServerCertVerifier for CertificateVerifier {
 
 /// Checks that a certificate is for this server. If the certificate has no `subjectAltName`, its common name is used,
 /// as in curl, because `openssl req -x509` sets only the common name.
-fn check_name(certificate: &CertificateDer<'_>, server: &ServerName<'_>) -> Result<(), Error> {
+fn check_certificate_host_name(
+    certificate: &CertificateDer<'_>,
+    server: &ServerName<'_>,
+) -> Result<(), Error> {
     match verify_server_name(&ParsedCertificate::try_from(certificate)?, server) {
         Err(Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. }))
             if presented.is_empty()

@@ -29,7 +29,7 @@ use crate::settings::selector::{self, FORMAT};
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, template};
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
 use crate::trace_forwarding::{self, TraceForwarding};
 
 mod compression;
@@ -82,7 +82,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "brokers",
             form: ValueType::Text(BROKERS),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The bootstrap brokers, from which Pushrail discovers the rest of the Kafka cluster. Every broker \
                  of that cluster must be reachable at its advertised address.",
             example: "kafka-1.example.com:9093,kafka-2.example.com:9093",
@@ -90,14 +90,14 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "topic",
             form: template::NAME,
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The topic to write to. It must already exist.",
             example: "shop.{type}",
         },
         FieldSpec {
             name: "key",
             form: ValueType::Text(KEY),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The event attribute or payload field to use as the record's key, which selects the partition. If \
                  this is not set, or an event lacks the field, Pushrail uses the event's ordering key, or the \
                  event's id if it has no ordering key.",
@@ -106,14 +106,14 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "tls",
             form: ValueType::Flag,
-            presence: FieldPresence::Default("true"),
+            presence: FieldRequirement::Default("true"),
             docs: "Whether connections are encrypted (`SSL` and `SASL_SSL` in Kafka's terms).",
             example: "false",
         },
         FieldSpec {
             name: "sasl",
             form: ValueType::Choice(&["plain", "scram-sha-256", "scram-sha-512", OAUTHBEARER]),
-            presence: FieldPresence::Default("plain"),
+            presence: FieldRequirement::Default("plain"),
             docs: "The SASL mechanism for the login. `oauthbearer` signs in with an OAuth access token from \
                  `token_url`. The other mechanisms apply only if the credential sets `user`.",
             example: OAUTHBEARER,
@@ -148,7 +148,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "user",
             form: ValueType::Text(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The user name, or the API key of a managed service. It needs the `Write` and `Describe` \
                  permissions on the topic.",
             example: "pushrail",
@@ -156,7 +156,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "password",
             form: ValueType::Secret(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The user's password, or the API key's secret.",
             example: "correct horse",
         },
@@ -264,7 +264,7 @@ impl Adapter for Kafka {
                 // Order is kept only with the default key and one topic for all event types. Otherwise, events with the
                 // same ordering key can go to different partitions, which fail independently.
                 keeps_order: key.is_empty() && !topic.contains("{type}"),
-                ..batch::from_settings(settings, BATCH)
+                ..batch::limits_from_settings(settings, BATCH)
             },
         }))
     }
@@ -303,11 +303,11 @@ impl KafkaClient {
         let attributes = dispatch.details.attributes.iter();
         let attributes = attributes.map(|(name, value)| (name.as_str(), value.as_str()));
         let others = attributes.filter(|(name, _)| own.iter().all(|(own, _)| own != name));
-        let trace = self.forwarding.attributes(dispatch.details);
+        let trace = self.forwarding.message_trace_attributes(dispatch.details);
         let trace = trace.into_iter().map(|(name, value)| (name.to_owned(), value));
         let headers = own.into_iter().chain(others);
         Ok(KafkaRecord {
-            time: envelope::to_datetime(dispatch.time())?.as_millisecond(),
+            time: envelope::to_datetime(dispatch.occurred_at())?.as_millisecond(),
             key,
             value,
             headers: headers

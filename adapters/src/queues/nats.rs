@@ -16,7 +16,7 @@ use crate::settings::InvalidField;
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, template};
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
 use crate::trace_forwarding::{self, TraceForwarding};
 
 mod login;
@@ -51,7 +51,7 @@ static SPEC: AdapterSpec = AdapterSpec {
                 schemes: &["tls", "nats"],
                 port: PORT,
             },
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The server, or several servers of one cluster. `tls://` always encrypts the connection. `nats://` \
                    encrypts it only if the server requires TLS.",
             example: "tls://nats-1.example.com,nats-2.example.com:4222",
@@ -59,7 +59,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "subject",
             form: template::NAME,
-            presence: FieldPresence::Default("{type}"),
+            presence: FieldRequirement::Default("{type}"),
             docs: "The subject to publish to. A JetStream stream must be configured to capture this subject.",
             example: "shop.{type}",
         },
@@ -79,7 +79,7 @@ static SPEC: AdapterSpec = AdapterSpec {
                     text => NatsCredential::from_creds_file(text).map(drop),
                 },
             }),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The contents of the user's `.creds` file. If this is not set, Pushrail logs in with `seed`, \
                  `token` or `user`.",
             example: "-----BEGIN NATS USER JWT-----",
@@ -93,21 +93,21 @@ static SPEC: AdapterSpec = AdapterSpec {
                     text => NatsCredential::from_seed(text).map(drop),
                 },
             }),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The seed of a user who logs in with an NKey.",
             example: "SUACSSL3UAHUDXKFSNVUZRF5UHPMWZ6BFDTJ7M6USDXIEDNPPQYYYCU3VY",
         },
         FieldSpec {
             name: "token",
             form: ValueType::Secret(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The token, if the server uses token authentication.",
             example: "3f0a",
         },
         FieldSpec {
             name: "user",
             form: ValueType::Text(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The user name. The user must be allowed to subscribe to `_INBOX.>` and to publish to the subject. \
                  If the user may also publish to `$JS.API.STREAM.NAMES`, Pushrail can distinguish a missing stream \
                  from an unavailable one.",
@@ -116,7 +116,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "password",
             form: ValueType::Secret(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The user's password.",
             example: "correct horse",
         },
@@ -167,7 +167,7 @@ impl Adapter for Nats {
             subject: settings.text("subject").to_owned(),
             is_enveloped: settings.text("content") == "envelope",
             forwarding: TraceForwarding::from_settings(settings),
-            batch: batch::from_settings(settings, BATCH),
+            batch: batch::limits_from_settings(settings, BATCH),
             idle: Arc::default(),
             location: StreamLocation::default(),
         }))

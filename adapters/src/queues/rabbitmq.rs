@@ -19,19 +19,19 @@ use crate::drivers::BLOCKED;
 use crate::envelope;
 use crate::http::preview::RequestPreview;
 use crate::net::client_certificate::{self, alerts};
-use crate::net::idle::IdlePool;
+use crate::net::idle::IdleConnectionPool;
 use crate::net::relay::calls::RelayClient;
 use crate::net::stream::{StreamConnector, TlsMode};
 use crate::net::trust;
 use crate::net::{OutboundNetwork, SendError};
-use crate::queues::rabbitmq::connection::{AmqpConnection, ResourceAlarm};
+use crate::queues::rabbitmq::connection::{AmqpConnection, ResourceAlarmTracker};
 use crate::queues::servers::FailoverServers;
 use crate::queues::{CONTENT, RESERVED_PREFIX};
 use crate::settings::InvalidField;
 use crate::settings::value_type::ValueType;
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, template};
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
 use crate::trace_forwarding::{self, TraceForwarding};
 
 mod connection;
@@ -65,7 +65,7 @@ static SPEC: AdapterSpec = AdapterSpec {
                 schemes: &["amqps", "amqp"],
                 port: TLS_PORT,
             },
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The server's URL, with the virtual host as its path; write `%2f` for the default virtual host, \
                  `/`. `amqps` encrypts the connection, and `amqp` does not. If you list several servers of one \
                  cluster, put the virtual host after the last one.",
@@ -74,7 +74,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "exchange",
             form: ValueType::Text(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The exchange to publish to. It must already exist. If this is empty, messages go to the queue \
                  whose name is in `routing_key`.",
             example: "events",
@@ -82,14 +82,14 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "routing_key",
             form: template::FORM,
-            presence: FieldPresence::Default("{type}"),
+            presence: FieldRequirement::Default("{type}"),
             docs: "The routing key of the messages.",
             example: "shop.{type}",
         },
         FieldSpec {
             name: "mandatory",
             form: ValueType::Flag,
-            presence: FieldPresence::Default("true"),
+            presence: FieldRequirement::Default("true"),
             docs: "Whether a message must be routed to a queue to count as delivered. Set this to `false` for an \
                  exchange that delays messages, because such an exchange does not route them to a queue right away.",
             example: "false",
@@ -111,14 +111,14 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "user",
             form: ValueType::Text(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default("guest"),
+            presence: FieldRequirement::Default("guest"),
             docs: "The user's name. The user needs write permission for the exchange.",
             example: "pushrail",
         },
         FieldSpec {
             name: "password",
             form: ValueType::Secret(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default("guest"),
+            presence: FieldRequirement::Default("guest"),
             docs: "The user's password. If you omit it and set `client_certificate`, the certificate is the login \
                  (the mechanism `EXTERNAL`).",
             example: "correct horse",
@@ -174,14 +174,14 @@ impl Adapter for RabbitMq {
                 password: config.credential.text("password").to_owned(),
             },
             mechanism: if client_certificate::is_configured(&config.credential)
-                && !config.credential.is_set("password")
+                && !config.credential.is_explicitly_set("password")
             {
                 SASLMechanism::External
             } else {
                 SASLMechanism::Plain
             },
             streams: net.stream_connector(),
-            relay: net.relay(),
+            relay: net.driver_relay_client(),
             name: exchange.map_err(|_| {
                 vec![InvalidField::new(
                     "settings.exchange",
@@ -192,9 +192,9 @@ impl Adapter for RabbitMq {
             is_mandatory: settings.flag("mandatory"),
             is_enveloped: settings.text("content") == "envelope",
             forwarding: TraceForwarding::from_settings(settings),
-            batch: batch::from_settings(settings, BATCH),
+            batch: batch::limits_from_settings(settings, BATCH),
             idle: Arc::default(),
-            alarm: ResourceAlarm::default(),
+            alarm: ResourceAlarmTracker::default(),
         }))
     }
 }
@@ -214,8 +214,8 @@ struct ExchangePublisher {
     forwarding: TraceForwarding,
     batch: BatchLimits,
     /// The idle connections, each with the index of its server.
-    idle: Arc<IdlePool<(usize, AmqpConnection)>>,
-    alarm: ResourceAlarm,
+    idle: Arc<IdleConnectionPool<(usize, AmqpConnection)>>,
+    alarm: ResourceAlarmTracker,
 }
 
 struct AmqpMessage {
@@ -240,7 +240,7 @@ impl ExchangePublisher {
                 AMQPValue::LongString(value.clone().into()),
             );
         }
-        for (name, value) in self.forwarding.attributes(dispatch.details) {
+        for (name, value) in self.forwarding.message_trace_attributes(dispatch.details) {
             headers.insert(short(name)?, AMQPValue::LongString(value.into()));
         }
         headers.insert(
@@ -257,7 +257,7 @@ impl ExchangePublisher {
             .with_message_id(id.clone())
             .with_type(short(dispatch.event_type)?)
             .with_content_type(short(content_type)?)
-            .with_timestamp(dispatch.time().0 / 1_000_000)
+            .with_timestamp(dispatch.occurred_at().0 / 1_000_000)
             .with_app_id("pushrail".into())
             .with_headers(headers)
             // Delivery mode 2 is persistent, so the message survives a restart of the server.
@@ -279,7 +279,7 @@ impl ExchangePublisher {
         };
         // Wait at most half of the time limit for a resource alarm to clear. The other half is for publishing, so that
         // the attempt does not time out while a message is in flight.
-        let idle = timeout(limit / 2, self.take_idle_connection()).await;
+        let idle = timeout(limit / 2, self.take_idle_once_unblocked()).await;
         let (server, connection) = match idle.map_err(|_| blocked())? {
             Some(idle) => idle,
             None => self.connect(until).await?,
@@ -319,13 +319,13 @@ impl ExchangePublisher {
 
     /// Waits until no memory or disk alarm of RabbitMQ blocks publishers, and then returns a usable idle connection, if
     /// any.
-    async fn take_idle_connection(&self) -> Option<(usize, AmqpConnection)> {
+    async fn take_idle_once_unblocked(&self) -> Option<(usize, AmqpConnection)> {
         loop {
             self.alarm.wait_until_cleared().await;
             let (server, connection) = self.idle.take(|_| true)?;
             if connection.is_blocked() {
                 self.alarm.watch_blocked_connection(connection);
-            } else if connection.is_open() && self.servers.is_current(server) {
+            } else if connection.is_open() && self.servers.is_current_server(server) {
                 return Some((server, connection));
             }
         }
@@ -347,7 +347,7 @@ impl ExchangePublisher {
         };
         let host = server.host_str().unwrap_or_default();
         let port = server.port().unwrap_or(port);
-        let endpoint = self.relay.connect(tls, host, port, until).await?;
+        let endpoint = self.relay.open_forwarding_port(tls, host, port, until).await?;
         let opened = AmqpConnection::open(
             endpoint.address(),
             endpoint.remote,
@@ -483,7 +483,7 @@ mod tests {
                 .into(),
             ..pushrail_model::destination::DestinationSpec::default()
         };
-        let link = registry::open(
+        let link = registry::open_destination_client(
             &spec,
             &OutboundNetwork::new(crate::net::NetConfig::default()).unwrap(),
         )

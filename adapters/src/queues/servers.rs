@@ -9,7 +9,7 @@ use url::Url;
 
 use crate::adapter::SendFault;
 use crate::net::SendError;
-use crate::queues::servers_with_deadlines;
+use crate::queues::servers_with_login_deadlines;
 
 /// The servers of one destination; at least one.
 pub(super) struct FailoverServers {
@@ -42,7 +42,7 @@ impl FailoverServers {
         let mut urls = self.urls.clone();
         urls.rotate_left(first);
         let mut failures = Vec::new();
-        for (offset, (url, until)) in servers_with_deadlines(&urls, until).enumerate() {
+        for (offset, (url, until)) in servers_with_login_deadlines(&urls, until).enumerate() {
             match timeout_at(until, open(url.clone(), until)).await {
                 Ok(Ok(connection)) => {
                     let index = (first + offset) % urls.len();
@@ -58,7 +58,7 @@ impl FailoverServers {
         }
         let failed = failures
             .into_iter()
-            .max_by_key(|failed| fault_rank(&failed.fault));
+            .max_by_key(|failed| fault_reporting_priority(&failed.fault));
         Err(failed.unwrap_or_else(|| SendError {
             fault: SendFault::Connect,
             detail: "the destination's URL lists no server".to_owned(),
@@ -66,7 +66,7 @@ impl FailoverServers {
     }
 
     /// Whether connections to this server should be reused.
-    pub(super) fn is_current(&self, index: usize) -> bool {
+    pub(super) fn is_current_server(&self, index: usize) -> bool {
         self.current.load(Ordering::Relaxed) == index
     }
 
@@ -86,7 +86,7 @@ impl FailoverServers {
 /// Ranks a server's failure, so that the highest ranking failure is reported. An error code from a server is the most
 /// informative. A blocked address ranks last, because that failure is permanent and must not hide another server's
 /// transient failure.
-fn fault_rank(fault: &SendFault) -> u8 {
+fn fault_reporting_priority(fault: &SendFault) -> u8 {
     if matches!(fault, SendFault::Code(_)) {
         2
     } else {
@@ -133,7 +133,7 @@ mod tests {
         servers.fail_over_from(1);
         servers.fail_over_from(1);
 
-        assert!(servers.is_current(2));
+        assert!(servers.is_current_server(2));
         assert_eq!(
             connect_with_faults(&servers, [None, None, Some(SendFault::Tls)]).await,
             Ok(0)

@@ -28,7 +28,9 @@ use crate::settings::InvalidField;
 use crate::settings::batch;
 use crate::settings::value_type::ValueType;
 use crate::settings::values::ValidatedConfig;
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec, KeylessFields};
+use crate::spec::{
+    AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec, KeylessAuthFields,
+};
 use crate::trace_forwarding::{self, TraceForwarding};
 
 mod rules;
@@ -62,14 +64,14 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "url",
             form: ValueType::Url,
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The queue's URL. If the queue's name ends with `.fifo`, Pushrail treats it as a FIFO queue.",
             example: "https://sqs.eu-central-1.amazonaws.com/123456789012/events",
         },
         FieldSpec {
             name: "region",
             form: ValueType::Text(aws::REGION),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The queue's region. The default is the region in the URL, or `us-east-1` if the URL contains none.",
             example: "eu-central-1",
         },
@@ -82,7 +84,7 @@ static SPEC: AdapterSpec = AdapterSpec {
     ],
     neutral_settings: &["content", "forward_trace_context", "batch"],
     credential: &[
-        aws::access_key_id_field(
+        aws::access_key_id_field_spec(
             "The access key of an IAM user. The user needs only the `sqs:SendMessage` permission on the queue.",
         ),
         aws::SECRET_ACCESS_KEY,
@@ -125,18 +127,18 @@ impl Adapter for Sqs {
                 endpoint,
                 is_enveloped: settings.text("content") == "envelope",
                 forwarding: TraceForwarding::from_settings(settings),
-                batch: batch::from_settings(settings, BATCH),
+                batch: batch::limits_from_settings(settings, BATCH),
             },
-            connections: net.new_http_connections(),
+            connections: net.new_http_connection_pool(),
         }))
     }
 
-    fn keyless_fields(&self) -> KeylessFields {
+    fn keyless_fields(&self) -> KeylessAuthFields {
         aws::KEYLESS_FIELDS
     }
 
     fn identity_field(&self, config: &ValidatedConfig) -> Option<&'static str> {
-        aws::identity_field(config)
+        aws::field_requiring_issuer(config)
     }
 
     fn format_3_fields(&self) -> &'static [&'static str] {
@@ -149,7 +151,7 @@ impl Adapter for Sqs {
         let region = settings.text("region");
         // Older nodes, which support only data format 2, do not know the newer AWS domains. They could not read the
         // region from a URL in such a domain, and would send `AssumeRole` to the queue instead of to STS.
-        let is_new = hosts::service_labels(host).is_some() && !hosts::is_domain_known_in_format_2(host);
+        let is_new = hosts::s3_or_sqs_subdomain(host).is_some() && !hosts::is_domain_known_in_format_2(host);
         let is_misread = is_new && (region.is_empty() || !settings.text("role").is_empty());
         aws::credential_requiring_format_3(config).or(is_misread.then_some("settings.url"))
     }
@@ -158,7 +160,7 @@ impl Adapter for Sqs {
 /// Returns the region in a host such as `sqs.eu-central-1.amazonaws.com`, or the legacy
 /// `eu-central-1.queue.amazonaws.com`.
 fn region_from_host(host: &str) -> Option<String> {
-    let name = hosts::service_labels(host)?;
+    let name = hosts::s3_or_sqs_subdomain(host)?;
     let mut parts = name.split('.');
     let region = match name.split_once(".queue") {
         Some((region, "")) => Some(region),
@@ -237,7 +239,7 @@ impl SqsClient {
                 attributes.entry(name.clone()).or_insert_with(|| text(value));
             }
         }
-        for (name, value) in self.forwarding.attributes(dispatch.details) {
+        for (name, value) in self.forwarding.message_trace_attributes(dispatch.details) {
             if attributes.len() < ATTRIBUTES_MAX {
                 attributes.insert(name.to_owned(), text(&value));
             }
@@ -335,7 +337,7 @@ impl HttpDestination for SqsClient {
     }
 
     fn invalidate_token(&self, rejected: &HttpRequest) -> bool {
-        self.signer.invalidate(rejected)
+        self.signer.invalidate_rejected_keys(rejected)
     }
 
     fn redact_tokens(&self, response: &mut HttpResponse) {

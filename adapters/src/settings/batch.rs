@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use crate::adapter::OutgoingEvent;
 use crate::settings::value_type::ValueType;
 use crate::settings::values::FieldValues;
-use crate::spec::{BatchLimits, FieldPresence, FieldSpec};
+use crate::spec::{BatchLimits, FieldRequirement, FieldSpec};
 
 /// The upper limit on the number of events in a request. No destination type can exceed it.
 const EVENTS_MAX: u64 = 2_000;
@@ -28,14 +28,14 @@ const MEMBERS: &[FieldSpec] = &[
             min: 1,
             max: EVENTS_MAX,
         },
-        presence: FieldPresence::Default(""),
+        presence: FieldRequirement::Default(""),
         docs: "The maximum number of events in a request.",
         example: "500",
     },
     FieldSpec {
         name: "bytes",
         form: ValueType::Size { max: BYTES_MAX },
-        presence: FieldPresence::Default(""),
+        presence: FieldRequirement::Default(""),
         docs: "The maximum total size of the payloads in a request. An event that exceeds this size is sent in a \
              request of its own.",
         example: "1MiB",
@@ -43,7 +43,7 @@ const MEMBERS: &[FieldSpec] = &[
     FieldSpec {
         name: "wait",
         form: ValueType::Duration { max: WAIT_MAX },
-        presence: FieldPresence::Default(""),
+        presence: FieldRequirement::Default(""),
         docs: "The maximum time that an event waits for its batch to fill.",
         example: "2s",
     },
@@ -54,7 +54,7 @@ pub(crate) const fn field_spec(default: &'static str) -> FieldSpec {
     FieldSpec {
         name: "batch",
         form: ValueType::Group(MEMBERS),
-        presence: FieldPresence::Default(default),
+        presence: FieldRequirement::Default(default),
         docs: "Limits the number of events and the total payload size in one request. The `wait` field sets how long \
              an event may wait for its batch to fill.",
         example: r#"{"events":"500","bytes":"1MiB","wait":"2s"}"#,
@@ -62,7 +62,7 @@ pub(crate) const fn field_spec(default: &'static str) -> FieldSpec {
 }
 
 /// Returns the configured batch limits. Limits that are not set come from the type's defaults in `defaults`.
-pub(crate) fn from_settings(settings: &FieldValues, defaults: BatchLimits) -> BatchLimits {
+pub(crate) fn limits_from_settings(settings: &FieldValues, defaults: BatchLimits) -> BatchLimits {
     let configured = settings.group("batch");
     let events = configured
         .number("events")
@@ -80,7 +80,7 @@ pub(crate) fn from_settings(settings: &FieldValues, defaults: BatchLimits) -> Ba
 
 /// Returns a hexadecimal digest of the batch's event ids, for use as the batch's id. The id of one of its events would
 /// not do, because a retry may put that event in a batch with different events.
-pub(crate) fn digest(batch: &[OutgoingEvent<'_>]) -> String {
+pub(crate) fn event_ids_digest(batch: &[OutgoingEvent<'_>]) -> String {
     let mut hash = Sha256::new();
     for dispatch in batch {
         hash.update(dispatch.event_id.as_bytes());

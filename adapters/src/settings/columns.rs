@@ -14,7 +14,7 @@ use crate::envelope;
 use crate::settings::InvalidField;
 use crate::settings::path::{self, PayloadPath, PayloadValue};
 use crate::settings::value_type::{MapFormat, ValueType};
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 
 /// The maximum number of columns. With the largest batch, it keeps a statement within the limits on parameters.
 pub(crate) const COLUMNS_MAX: usize = 32;
@@ -74,17 +74,19 @@ pub(crate) const FIELD: FieldSpec = FieldSpec {
         description: "an object that maps each of at most 32 columns to the part of the event that it stores: `id`, `type`, \
              `time`, `accepted`, `tenant`, `payload`, `content_type`, `ordering_key`, `attributes`, `attribute.` \
              followed by an attribute's name, or the path of a field of the payload, such as `payload.order.total`",
-        check: |members| parse_setting(members).map(drop),
+        check: |members| parse_columns_setting(members).map(drop),
     }),
-    presence: FieldPresence::Default(DEFAULT_COLUMNS),
+    presence: FieldRequirement::Default(DEFAULT_COLUMNS),
     docs: "Maps the table's columns to parts of the event. One column should store the event's `id`. `time` is the \
          event's own time, and `accepted` is when Pushrail accepted the event.",
     example: r#"{"id":"id","body":"payload","order_id":"attribute.order_id"}"#,
 };
 
 /// Reads the setting.
-pub(crate) fn parse_setting(members: &Map<String, Value>) -> Result<ColumnMapping, Vec<InvalidField>> {
-    let (columns, mut errors) = parse_entries(members);
+pub(crate) fn parse_columns_setting(
+    members: &Map<String, Value>,
+) -> Result<ColumnMapping, Vec<InvalidField>> {
+    let (columns, mut errors) = parse_column_mapping(members);
     if members.is_empty() || members.len() > COLUMNS_MAX {
         let reason = format!("must have 1 to {COLUMNS_MAX} columns, not {}", members.len());
         errors.push(InvalidField::new("", reason));
@@ -97,7 +99,7 @@ pub(crate) fn parse_setting(members: &Map<String, Value>) -> Result<ColumnMappin
 }
 
 /// Returns the valid entries of a map from names to parts, and an error for each of the others.
-pub(crate) fn parse_entries(members: &Map<String, Value>) -> (ColumnMapping, Vec<InvalidField>) {
+pub(crate) fn parse_column_mapping(members: &Map<String, Value>) -> (ColumnMapping, Vec<InvalidField>) {
     let mut columns = ColumnMapping::new();
     let mut errors = Vec::new();
     for (column, value) in members {
@@ -138,12 +140,12 @@ pub(crate) fn find_payload_fields<'a>(
     columns: &ColumnMapping,
     dispatch: &'a OutgoingEvent<'_>,
 ) -> Vec<Option<PayloadValue<'a>>> {
-    path::find_all(&dispatch.body, columns.values().map(EventPart::path))
+    path::find_all_in_payload(&dispatch.body, columns.values().map(EventPart::path))
 }
 
 /// Returns the column that stores the event's id.
 #[cfg(feature = "databases")]
-pub(crate) fn id_column(columns: &ColumnMapping) -> Option<&str> {
+pub(crate) fn event_id_column(columns: &ColumnMapping) -> Option<&str> {
     let found = columns.iter().find(|(_, part)| **part == EventPart::Id);
     found.map(|(column, _)| column.as_str())
 }
@@ -161,7 +163,7 @@ pub(crate) fn event_part_text(
     match part {
         EventPart::Id => text(&dispatch.event_id),
         EventPart::Type => text(dispatch.event_type),
-        EventPart::Time => at(dispatch.time()),
+        EventPart::Time => at(dispatch.occurred_at()),
         EventPart::Accepted => at(dispatch.created),
         EventPart::Tenant => text(dispatch.tenant),
         // A text column accepts only UTF-8, so any other payload is encoded in base64.
@@ -176,6 +178,8 @@ pub(crate) fn event_part_text(
             Ok(Some(json))
         }
         EventPart::Attribute(name) => Ok(details.attributes.get(name).cloned()),
-        EventPart::Field(path) => Ok(path.find(&dispatch.body).map(|found| found.as_text().to_owned())),
+        EventPart::Field(path) => Ok(path
+            .find_in_payload(&dispatch.body)
+            .map(|found| found.as_text().to_owned())),
     }
 }

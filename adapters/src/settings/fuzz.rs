@@ -34,12 +34,12 @@ fn validates_any_settings_within_limits() {
         drop(registry::move_url_credentials(kind, json, ""));
         if let (Some(adapter), Ok(parsed)) = (registry::find_adapter(kind), Settings::parse(json.as_bytes()))
         {
-            drop(values::validate(
+            drop(values::validate_fields(
                 "settings",
                 adapter.spec().settings,
                 parsed.as_object(),
             ));
-            drop(values::validate(
+            drop(values::validate_fields(
                 "credential",
                 adapter.spec().credential,
                 parsed.as_object(),

@@ -89,8 +89,8 @@ impl PayloadPath {
     }
 
     /// Returns this field of a payload. To get several fields, use [`find`].
-    pub(crate) fn find<'a>(&self, payload: &'a [u8]) -> Option<PayloadValue<'a>> {
-        find_all(payload, [Some(self)]).pop().flatten()
+    pub(crate) fn find_in_payload<'a>(&self, payload: &'a [u8]) -> Option<PayloadValue<'a>> {
+        find_all_in_payload(payload, [Some(self)]).pop().flatten()
     }
 }
 
@@ -167,7 +167,7 @@ impl<'a> PayloadValue<'a> {
 
 /// Returns the field at each path, in the order of `paths`. All paths share one search of the payload. A payload that
 /// is not JSON has no fields. If an object repeats a key, its last value applies.
-pub(crate) fn find_all<'a, 'p>(
+pub(crate) fn find_all_in_payload<'a, 'p>(
     payload: &'a [u8],
     paths: impl IntoIterator<Item = Option<&'p PayloadPath>>,
 ) -> Vec<Option<PayloadValue<'a>>> {
@@ -180,7 +180,7 @@ pub(crate) fn find_all<'a, 'p>(
     if !pending.is_empty()
         && let Ok(json) = str::from_utf8(payload)
     {
-        search(json, &pending, &mut found);
+        resolve_pending_paths(json, &pending, &mut found);
     }
     found
 }
@@ -189,7 +189,11 @@ pub(crate) fn find_all<'a, 'p>(
 type PendingPath<'p> = (usize, &'p [PathStep]);
 
 /// Takes the next step of each path in `json`.
-fn search<'a>(json: &'a str, pending: &[PendingPath<'_>], found: &mut [Option<PayloadValue<'a>>]) {
+fn resolve_pending_paths<'a>(
+    json: &'a str,
+    pending: &[PendingPath<'_>],
+    found: &mut [Option<PayloadValue<'a>>],
+) {
     let mut deserializer = serde_json::Deserializer::from_str(json);
     let children = deserializer.deserialize_any(ChildVisitor(pending));
     let Ok(children) = children.and_then(|children| deserializer.end().map(|()| children)) else {
@@ -211,7 +215,7 @@ fn search<'a>(json: &'a str, pending: &[PendingPath<'_>], found: &mut [Option<Pa
         }
     }
     for (child, group) in groups {
-        search(child.get(), &group, found);
+        resolve_pending_paths(child.get(), &group, found);
     }
 }
 

@@ -4,7 +4,7 @@
 use crate::settings::InvalidField;
 use crate::settings::columns::{ColumnMapping, EventPart};
 use crate::settings::value_type::{TextFormat, ValueType};
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 
 /// The maximum number of columns in a key, which is MySQL's limit for an index.
 const COLUMNS_MAX: usize = 16;
@@ -18,7 +18,7 @@ pub(crate) const FIELD: FieldSpec = FieldSpec {
         description: "up to 16 names, separated by commas",
         check: |text| parse_column_names(text).map(drop),
     }),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The columns that identify a row, such as an order's id. If this is set, the table keeps only the latest \
          event for each key. Each name must be in `columns`, and the table needs a unique index on exactly these \
          columns.",
@@ -126,7 +126,7 @@ mod tests {
     use crate::settings::columns;
 
     fn column_mapping(members: &serde_json::Value) -> ColumnMapping {
-        columns::parse_setting(members.as_object().unwrap()).unwrap()
+        columns::parse_columns_setting(members.as_object().unwrap()).unwrap()
     }
 
     #[test]

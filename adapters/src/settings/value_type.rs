@@ -126,12 +126,12 @@ impl fmt::Display for ValueType {
                 "an http or https URL of up to 2,048 bytes, without a user name, password or fragment",
             ),
             Self::Server { schemes, port } => {
-                write!(f, "a URL such as {}", server_examples(schemes, *port))
+                write!(f, "a URL such as {}", example_server_urls(schemes, *port))
             }
             Self::Servers { schemes, port } => write!(
                 f,
                 "a URL such as {}, with multiple hosts separated by commas",
-                server_examples(schemes, *port)
+                example_server_urls(schemes, *port)
             ),
             Self::Number { min, max } => write!(f, "a whole number from {min} to {max}"),
             Self::Choice(choices) => write!(f, "`{}`", choices.join("` or `")),
@@ -157,7 +157,7 @@ impl fmt::Display for ValueType {
 }
 
 /// Returns an example URL for each scheme.
-fn server_examples(schemes: &[&str], port: u16) -> String {
+fn example_server_urls(schemes: &[&str], port: u16) -> String {
     let examples = schemes.iter().map(|scheme| format!("`{scheme}://host:{port}`"));
     examples.collect::<Vec<_>>().join(" or ")
 }

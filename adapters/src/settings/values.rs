@@ -12,7 +12,7 @@ use url::Url;
 use crate::http::endpoint;
 use crate::settings::InvalidField;
 use crate::settings::value_type::ValueType;
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 
 /// The values of a flag.
 const FLAGS: &[&str] = &["true", "false"];
@@ -67,7 +67,7 @@ impl FieldValues {
     }
 
     /// Returns whether the caller set a string field to a value that is not empty, instead of relying on its default.
-    pub(crate) fn is_set(&self, name: &str) -> bool {
+    pub(crate) fn is_explicitly_set(&self, name: &str) -> bool {
         !self.text(name).is_empty() && !self.omitted.contains(&name)
     }
 
@@ -136,7 +136,7 @@ impl FieldValues {
 
 /// Validates a JSON object against the fields that the destination type declares. Errors prefix each field name with
 /// `path`, such as `settings`.
-pub(crate) fn validate(
+pub(crate) fn validate_fields(
     path: &str,
     declared: &'static [FieldSpec],
     input: &Map<String, Json>,
@@ -146,11 +146,11 @@ pub(crate) fn validate(
     for field in declared {
         let field_path = format!("{path}.{}", field.name);
         let value = match (input.get(field.name), field.presence) {
-            (None | Some(Json::Null), FieldPresence::Required | FieldPresence::Generated) => {
+            (None | Some(Json::Null), FieldRequirement::Required | FieldRequirement::Generated) => {
                 errors.push(InvalidField::new(field_path, "required"));
                 continue;
             }
-            (None | Some(Json::Null), FieldPresence::Default(text)) => {
+            (None | Some(Json::Null), FieldRequirement::Default(text)) => {
                 values.omitted.push(field.name);
                 Json::String(text.to_owned())
             }
@@ -160,7 +160,7 @@ pub(crate) fn validate(
             Ok(Some(value)) => {
                 values.fields.insert(field.name, value);
             }
-            Ok(None) if field.presence == FieldPresence::Required => {
+            Ok(None) if field.presence == FieldRequirement::Required => {
                 errors.push(InvalidField::new(field_path, "required"))
             }
             Ok(None) => {}
@@ -221,12 +221,12 @@ fn parse_value(
         }
         ValueType::Group(fields) => {
             let object = parse_object(input).ok_or_else(|| field_error("must be an object".to_owned()))?;
-            FieldValue::Group(validate(field_path, fields, &object)?)
+            FieldValue::Group(validate_fields(field_path, fields, &object)?)
         }
         _ if absent => return Ok(None),
         ValueType::Url => {
             let text = text.ok_or_else(|| field_error("must be a string".to_owned()))?;
-            FieldValue::Url(endpoint::parse(&text).map_err(field_error)?)
+            FieldValue::Url(endpoint::parse_http_url(&text).map_err(field_error)?)
         }
         ValueType::Server { schemes, port } => {
             let text = text.ok_or_else(|| field_error("must be a string".to_owned()))?;
@@ -304,20 +304,24 @@ mod tests {
     use super::*;
 
     const FIELDS: &[FieldSpec] = &[
-        field("name", ValueType::Text(ValueType::NAME), FieldPresence::Required),
-        field("url", ValueType::Url, FieldPresence::Default("")),
+        field(
+            "name",
+            ValueType::Text(ValueType::NAME),
+            FieldRequirement::Required,
+        ),
+        field("url", ValueType::Url, FieldRequirement::Default("")),
         field(
             "count",
             ValueType::Number { min: 1, max: 9 },
-            FieldPresence::Default("3"),
+            FieldRequirement::Default("3"),
         ),
-        field("on", ValueType::Flag, FieldPresence::Default("false")),
+        field("on", ValueType::Flag, FieldRequirement::Default("false")),
         field(
             "sort",
             ValueType::Choice(&["a", "b"]),
-            FieldPresence::Default("a"),
+            FieldRequirement::Default("a"),
         ),
-        field("inner", ValueType::Group(INNER), FieldPresence::Default("")),
+        field("inner", ValueType::Group(INNER), FieldRequirement::Default("")),
     ];
     const INNER: &[FieldSpec] = &[
         field(
@@ -325,12 +329,16 @@ mod tests {
             ValueType::Duration {
                 max: Duration::from_secs(9),
             },
-            FieldPresence::Default(""),
+            FieldRequirement::Default(""),
         ),
-        field("bytes", ValueType::Size { max: 4096 }, FieldPresence::Default("")),
+        field(
+            "bytes",
+            ValueType::Size { max: 4096 },
+            FieldRequirement::Default(""),
+        ),
     ];
 
-    const fn field(name: &'static str, form: ValueType, presence: FieldPresence) -> FieldSpec {
+    const fn field(name: &'static str, form: ValueType, presence: FieldRequirement) -> FieldSpec {
         FieldSpec {
             name,
             form,
@@ -341,7 +349,7 @@ mod tests {
     }
 
     fn validate_json(json: &str) -> Result<FieldValues, Vec<InvalidField>> {
-        validate("settings", FIELDS, &serde_json::from_str(json).unwrap())
+        validate_fields("settings", FIELDS, &serde_json::from_str(json).unwrap())
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The setup steps that give a destination access to AWS or a compatible service, with an access key or without one.
 
 use crate::quote::{json_string, shell_argument};
-use crate::setup::{DraftReader, SetupStep};
+use crate::setup::{DraftSettingsReader, SetupStep};
 
 /// The audience of the tokens for Amazon.
 const AUDIENCE: &str = "sts.amazonaws.com";
@@ -25,14 +25,17 @@ pub(super) fn arn_partition(region: &str) -> &'static str {
 
 /// Returns the audience of the destination's tokens if it uses a web identity at a compatible service. `setting` is the
 /// name of the setting with the service's URL.
-pub(super) fn custom_audience(names: &mut DraftReader<'_>, setting: &str) -> Option<String> {
+pub(super) fn audience_for_non_aws_endpoint(
+    names: &mut DraftSettingsReader<'_>,
+    setting: &str,
+) -> Option<String> {
     let url = names.setting(setting).filter(|_| is_keyless(names))?;
     audience_for_url(&url)
 }
 
 #[cfg(feature = "aws")]
 fn audience_for_url(url: &str) -> Option<String> {
-    crate::auth::aws::web_identity::custom_audience(&url.parse().ok()?)
+    crate::auth::aws::web_identity::audience_for_non_aws_endpoint(&url.parse().ok()?)
 }
 
 #[cfg(not(feature = "aws"))]
@@ -42,7 +45,10 @@ fn audience_for_url(_url: &str) -> Option<String> {
 
 /// Returns the steps that grant permissions to an IAM user or a role. Each entry of `allowed` is an action and the ARN
 /// of the resource that it applies to.
-pub(super) fn access_steps(names: &mut DraftReader<'_>, allowed: &[(&str, String)]) -> Vec<SetupStep> {
+pub(super) fn iam_access_steps(
+    names: &mut DraftSettingsReader<'_>,
+    allowed: &[(&str, String)],
+) -> Vec<SetupStep> {
     if is_keyless(names) {
         return web_identity_steps(names, allowed);
     }
@@ -73,7 +79,7 @@ pub(super) fn access_steps(names: &mut DraftReader<'_>, allowed: &[(&str, String
 }
 
 /// Returns the steps that make MinIO accept the tenant's tokens for these objects, such as `bucket/*`.
-pub(super) fn minio_steps(names: &DraftReader<'_>, objects: &str, audience: &str) -> Vec<SetupStep> {
+pub(super) fn minio_steps(names: &DraftSettingsReader<'_>, objects: &str, audience: &str) -> Vec<SetupStep> {
     let Some(principal) = names.principal else {
         return vec![no_issuer_step()];
     };
@@ -86,7 +92,7 @@ pub(super) fn minio_steps(names: &DraftReader<'_>, objects: &str, audience: &str
     let discovery = shell_argument(&discovery);
     let client = shell_argument(audience);
     vec![
-        compatible_service_step(names, audience),
+        compatible_service_trust_step(names, audience),
         SetupStep::with_code(
             "For MinIO, save this policy as `policy.json`. Keep its condition: MinIO issues keys for every token of \
              the issuer, including those of other accounts, and only the condition denies them access. If you \
@@ -121,7 +127,7 @@ pub(super) fn minio_steps(names: &DraftReader<'_>, objects: &str, audience: &str
 }
 
 /// Returns the step that shows what an AWS-compatible service must trust.
-pub(super) fn compatible_service_step(names: &DraftReader<'_>, audience: &str) -> SetupStep {
+pub(super) fn compatible_service_trust_step(names: &DraftSettingsReader<'_>, audience: &str) -> SetupStep {
     names.principal.map_or_else(no_issuer_step, |principal| {
         SetupStep::with_code(
             "Your server must offer `AssumeRoleWithWebIdentity`, and grant access only to OpenID Connect tokens with \
@@ -135,7 +141,7 @@ pub(super) fn compatible_service_step(names: &DraftReader<'_>, audience: &str) -
     })
 }
 
-fn is_keyless(names: &mut DraftReader<'_>) -> bool {
+fn is_keyless(names: &mut DraftSettingsReader<'_>) -> bool {
     let authentication = names.setting_or("authentication", "");
     authentication.eq_ignore_ascii_case("web_identity")
 }
@@ -147,7 +153,7 @@ fn no_issuer_step() -> SetupStep {
 }
 
 /// Returns the steps that create a role that trusts the tenant's tokens.
-fn web_identity_steps(names: &mut DraftReader<'_>, allowed: &[(&str, String)]) -> Vec<SetupStep> {
+fn web_identity_steps(names: &mut DraftSettingsReader<'_>, allowed: &[(&str, String)]) -> Vec<SetupStep> {
     let Some(principal) = names.principal else {
         return vec![no_issuer_step()];
     };

@@ -5,12 +5,12 @@
 use crate::auth::entra;
 use crate::identity::FederatedPrincipal;
 use crate::quote::{json_string, shell_argument};
-use crate::setup::{DraftReader, SetupStep};
+use crate::setup::{DraftSettingsReader, SetupStep};
 
 /// Returns the steps that give a destination access to a resource in Google Cloud. `grant` returns the command that
 /// gives a member access. `key` is the step for a stored key, which is omitted if the settings name a provider.
 pub(super) fn google_access_steps(
-    names: &mut DraftReader<'_>,
+    names: &mut DraftSettingsReader<'_>,
     project: Option<&str>,
     grant: impl Fn(&str) -> String,
     mut key: SetupStep,
@@ -73,7 +73,7 @@ gcloud iam workload-identity-pools providers describe {provider} \
 }
 
 /// Returns the steps of `azure_blob`: one that creates the container, and one for each way to authenticate.
-pub(super) fn azure_blob_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+pub(super) fn azure_blob_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
     let container = names.setting_or("container", "events");
     let account = names.setting("account");
     let mut text = "Create the container. Run the commands of the next steps in the same shell.".to_owned();
@@ -93,7 +93,7 @@ SCOPE=$(az storage account show --name "$ACCOUNT" --query id --output tsv)/blobS
     let endpoint = names.setting("endpoint").and_then(|url| url.parse().ok());
     let cloud = endpoint
         .as_ref()
-        .and_then(entra::find_cloud)
+        .and_then(entra::azure_cloud_for_blob_host)
         .unwrap_or(&entra::GLOBAL);
     steps.extend(
         names

@@ -1,9 +1,9 @@
 //! The setup steps of the queues and streams.
 
 use crate::quote::{json_string, shell_argument};
-use crate::setup::{CHOOSE_PASSWORD, DraftReader, PASSWORD, SetupStep, aws};
+use crate::setup::{CHOOSE_PASSWORD, DraftSettingsReader, PASSWORD, SetupStep, aws};
 
-pub(super) fn kafka_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+pub(super) fn kafka_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
     let brokers = shell_argument(&names.setting_or("brokers", "kafka-1:9092").replace(' ', ""));
     let connection = format!("--bootstrap-server {brokers} --command-config admin.properties \\\n ");
     let template = names.setting_or("topic", "events");
@@ -68,7 +68,7 @@ pub(super) fn kafka_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
 
 /// Returns a wildcard pattern for the subjects or routing keys that a template produces, and whether that pattern
 /// covers every event type. `rest` is the wildcard for any number of segments.
-fn wildcard_pattern(names: &DraftReader<'_>, template: &str, rest: &str) -> (String, bool) {
+fn wildcard_pattern(names: &DraftSettingsReader<'_>, template: &str, rest: &str) -> (String, bool) {
     let Some((before, _)) = template.split_once("{type}") else {
         return (names.expand_template(template), true);
     };
@@ -83,7 +83,7 @@ fn wildcard_pattern(names: &DraftReader<'_>, template: &str, rest: &str) -> (Str
     }
 }
 
-pub(super) fn nats_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+pub(super) fn nats_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
     let template = names.setting_or("subject", "{type}");
     let (subjects, is_complete) = wildcard_pattern(names, &template, ">");
     let note = if is_complete {
@@ -114,7 +114,7 @@ pub(super) fn nats_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     ]
 }
 
-pub(super) fn rabbitmq_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+pub(super) fn rabbitmq_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
     let host = names.url_path().unwrap_or_else(|| "/".to_owned());
     let vhost = json_string(&host);
     let user = shell_argument(&names.user());
@@ -187,7 +187,7 @@ fn exact_match_regex(name: &str) -> String {
     expression + "$"
 }
 
-pub(super) fn sqs_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+pub(super) fn sqs_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
     let url = names.setting("url").unwrap_or_default();
     let mut labels = url
         .split(['/', '.'])
@@ -226,9 +226,9 @@ pub(super) fn sqs_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     let region = region.as_deref().unwrap_or("*");
     let arn = format!("arn:{}:sqs:{region}:{account}:{name}", aws::arn_partition(region));
     let mut steps = vec![create];
-    steps.extend(match aws::custom_audience(names, "url") {
-        Some(audience) => vec![aws::compatible_service_step(names, &audience)],
-        None => aws::access_steps(names, &[("sqs:SendMessage", arn)]),
+    steps.extend(match aws::audience_for_non_aws_endpoint(names, "url") {
+        Some(audience) => vec![aws::compatible_service_trust_step(names, &audience)],
+        None => aws::iam_access_steps(names, &[("sqs:SendMessage", arn)]),
     });
     steps
 }

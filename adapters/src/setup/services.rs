@@ -3,13 +3,13 @@
 use crate::quote::{json_string, shell_argument};
 use crate::settings::template::tenant_folder;
 use crate::setup::{
-    CHOOSE_PASSWORD, DraftReader, PASSWORD, SetupStep, aws, federation, google_service_account,
+    CHOOSE_PASSWORD, DraftSettingsReader, PASSWORD, SetupStep, aws, federation, google_service_account_setup,
 };
 
 const ENDPOINT: &str =
     "Respond with a 2xx status as soon as you have stored the event, and process the event afterwards.";
 
-pub(super) fn webhook_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+pub(super) fn webhook_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
     let method = names.setting_or("method", "POST");
     let prefix = names.setting_or("header_prefix", "webhook-").to_lowercase();
     let [id, timestamp, signature] =
@@ -53,7 +53,7 @@ pub(super) fn cloudevents_steps() -> Vec<SetupStep> {
     ))]
 }
 
-pub(super) fn s3_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+pub(super) fn s3_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
     let partition = aws::arn_partition(&names.setting_or("region", ""));
     let bucket = names.setting_or("bucket", "acme-events");
     let folder = tenant_folder(&names.setting_or("key", ""), names.tenant).unwrap_or_default();
@@ -69,17 +69,17 @@ pub(super) fn s3_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
         None => {}
     }
     let mut steps = vec![SetupStep::from_text(text)];
-    steps.extend(match aws::custom_audience(names, "endpoint") {
+    steps.extend(match aws::audience_for_non_aws_endpoint(names, "endpoint") {
         Some(audience) => aws::minio_steps(names, &format!("{bucket}/{folder}*"), &audience),
-        None => aws::access_steps(names, &allowed),
+        None => aws::iam_access_steps(names, &allowed),
     });
     steps
 }
 
-pub(super) fn gcs_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+pub(super) fn gcs_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
     let bucket = shell_argument(&format!("gs://{}", names.setting_or("bucket", "acme-events")));
     let project = names.public_credential_field("project_id");
-    let (email, account) = google_service_account(names, project.as_deref());
+    let (email, account) = google_service_account_setup(names, project.as_deref());
     let grant = |member: &str| {
         format!(
             "gcloud storage buckets add-iam-policy-binding {bucket} --role roles/storage.objectCreator \\\n  \
@@ -107,8 +107,8 @@ pub(super) fn gcs_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     steps
 }
 
-pub(super) fn mongodb_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
-    let (path, query) = names.url_parts();
+pub(super) fn mongodb_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
+    let (path, query) = names.url_path_and_query();
     let database = json_string(if path.is_empty() { "shop" } else { &path });
     let source = url::form_urlencoded::parse(query.as_bytes())
         .find(|(name, _)| name.eq_ignore_ascii_case("authSource"))
@@ -140,7 +140,7 @@ db.getSiblingDB({source}).runCommand({{"createUser": {user}, "pwd": {PASSWORD},
         ),
     ];
     if !key.is_empty() {
-        let (collection, note) = names.table_from_setting("collection");
+        let (collection, note) = names.table_and_note_from_setting("collection");
         let fields: Vec<String> = key
             .iter()
             .map(|name| format!("{}: 1", json_string(name)))

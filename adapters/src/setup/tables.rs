@@ -2,10 +2,12 @@
 
 use crate::quote;
 use crate::settings::columns::EventPart;
-use crate::setup::{CHOOSE_PASSWORD, DraftReader, PASSWORD, SetupStep, federation, google_service_account};
+use crate::setup::{
+    CHOOSE_PASSWORD, DraftSettingsReader, PASSWORD, SetupStep, federation, google_service_account_setup,
+};
 
 /// A dialect's column types.
-struct DialectTypes {
+struct DialectColumnTypes {
     /// The type of the first column that stores the event's id.
     key: &'static str,
     /// The type of a short string that every event has.
@@ -20,7 +22,7 @@ struct DialectTypes {
 fn column_definitions(
     columns: &[(String, EventPart)],
     quote: fn(&str) -> String,
-    types: &DialectTypes,
+    types: &DialectColumnTypes,
 ) -> String {
     column_definitions_with_key(columns, quote, types, &[], "")
 }
@@ -30,7 +32,7 @@ fn column_definitions(
 fn column_definitions_with_key(
     columns: &[(String, EventPart)],
     quote: fn(&str) -> String,
-    types: &DialectTypes,
+    types: &DialectColumnTypes,
     key: &[String],
     key_text: &str,
 ) -> String {
@@ -56,8 +58,10 @@ fn column_definitions_with_key(
 }
 
 /// Returns the table's name and columns, and the sentences that end the step that creates the table.
-fn table_layout(names: &mut DraftReader<'_>) -> (String, Vec<(String, EventPart)>, String) {
-    let (name, note) = names.table();
+fn table_name_columns_and_notes(
+    names: &mut DraftSettingsReader<'_>,
+) -> (String, Vec<(String, EventPart)>, String) {
+    let (name, note) = names.table_name_and_note();
     let columns = names.columns();
     let types = if columns.iter().any(|(_, part)| part.path().is_some()) {
         " Each field of the payload has a text column. You can change its type, for example to a number or a timestamp."
@@ -72,15 +76,15 @@ fn find_column<'a>(columns: &'a [(String, EventPart)], target: &EventPart) -> Op
     found.map(|(name, _)| name.as_str())
 }
 
-pub(super) fn postgres_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
-    let types = DialectTypes {
+pub(super) fn postgres_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
+    let types = DialectColumnTypes {
         key: "text PRIMARY KEY",
         name: "text NOT NULL",
         time: "timestamptz NOT NULL",
         json: "json",
         optional: "text",
     };
-    let (name, columns, note) = table_layout(names);
+    let (name, columns, note) = table_name_columns_and_notes(names);
     let table = quote::qualified_name(&name, quote::postgres_identifier);
     let user = quote::postgres_identifier(&names.user());
     let schema = name.rsplit('.').nth(1).filter(|schema| *schema != "public");
@@ -116,15 +120,15 @@ pub(super) fn postgres_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     vec![SetupStep::with_code(text, "sql", statements.join("\n"))]
 }
 
-pub(super) fn mysql_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
-    let types = DialectTypes {
+pub(super) fn mysql_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
+    let types = DialectColumnTypes {
         key: "VARCHAR(40) PRIMARY KEY",
         name: "VARCHAR(256) NOT NULL",
         time: "DATETIME(6) NOT NULL",
         json: "LONGTEXT",
         optional: "TEXT",
     };
-    let (name, columns, note) = table_layout(names);
+    let (name, columns, note) = table_name_columns_and_notes(names);
     let table = match names.url_path().filter(|_| !name.contains('.')) {
         Some(database) => format!(
             "{}.{}",
@@ -152,15 +156,15 @@ pub(super) fn mysql_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     )]
 }
 
-pub(super) fn clickhouse_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
-    let types = DialectTypes {
+pub(super) fn clickhouse_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
+    let types = DialectColumnTypes {
         key: "String",
         name: "LowCardinality(String)",
         time: "DateTime64(6, 'UTC')",
         json: "String",
         optional: "Nullable(String)",
     };
-    let (name, columns, note) = table_layout(names);
+    let (name, columns, note) = table_name_columns_and_notes(names);
     let database = quote::backtick_identifier(&names.setting_or("database", "default"));
     let table = format!("{database}.{}", quote::backtick_identifier(&name));
     let user = quote::backtick_identifier(&names.user());
@@ -180,15 +184,15 @@ pub(super) fn clickhouse_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     )]
 }
 
-pub(super) fn bigquery_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
-    let types = DialectTypes {
+pub(super) fn bigquery_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
+    let types = DialectColumnTypes {
         key: "STRING NOT NULL",
         name: "STRING NOT NULL",
         time: "TIMESTAMP NOT NULL",
         json: "STRING",
         optional: "STRING",
     };
-    let (name, columns, note) = table_layout(names);
+    let (name, columns, note) = table_name_columns_and_notes(names);
     let key_project = names.public_credential_field("project_id");
     let project = names.setting("project").or_else(|| key_project.clone());
     let path = format!("{}.{name}", names.setting_or("dataset", "shop"));
@@ -201,7 +205,7 @@ pub(super) fn bigquery_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     });
     let definitions = column_definitions(&columns, quote::backtick_identifier, &types);
     let key_project = key_project.as_deref().or(project.as_deref());
-    let (email, account) = google_service_account(names, key_project);
+    let (email, account) = google_service_account_setup(names, key_project);
     let grant = |member: &str| {
         let table = quote::shell_argument(&qualified(':'));
         format!("bq add-iam-policy-binding --member={member} \\\n  --role=roles/bigquery.dataEditor {table}")
@@ -226,15 +230,15 @@ pub(super) fn bigquery_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     steps
 }
 
-pub(super) fn snowflake_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
-    let types = DialectTypes {
+pub(super) fn snowflake_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
+    let types = DialectColumnTypes {
         key: "VARCHAR NOT NULL",
         name: "VARCHAR NOT NULL",
         time: "TIMESTAMP_TZ NOT NULL",
         json: "VARCHAR",
         optional: "VARCHAR",
     };
-    let (name, columns, note) = table_layout(names);
+    let (name, columns, note) = table_name_columns_and_notes(names);
     let user = names.user();
     let [database, schema, warehouse, role] = [
         ("database", "shop"),

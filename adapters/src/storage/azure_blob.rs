@@ -11,18 +11,18 @@ use pushrail_model::time::Timestamp;
 use url::Url;
 
 use self::account::{
-    StorageAccount, add_date_and_version, container_url_from_sas, is_sas_url, split_connection_string,
+    StorageAccount, add_date_and_version_headers, container_url_from_sas, is_sas_url, split_connection_string,
 };
 use crate::adapter::{Adapter, DestinationClient, OutgoingEvent, SendFault};
 use crate::auth::{entra, tokens};
 use crate::http::endpoint;
 use crate::http::{AGENT, HttpDestination};
 use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, RuleEffect, rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, RuleEffect, rule_without_effect};
 use crate::settings::InvalidField;
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::{FieldValues, ValidatedConfig};
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
 use crate::storage::names;
 use crate::storage::objects::{self, ObjectSettings};
 use crate::storage::upload::{self, ObjectStore, UploadRejection, Uploader};
@@ -54,7 +54,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "container",
             form: ValueType::Text(CONTAINER),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The container, which must already exist.",
             example: "events",
         },
@@ -78,7 +78,7 @@ static SPEC: AdapterSpec = AdapterSpec {
                     text => StorageAccount::parse(text).map(drop),
                 },
             }),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "A connection string that contains the account key or a shared access signature (SAS). You can also use \
              the container's SAS URL. Required unless `client_id` is set.",
             example: "DefaultEndpointsProtocol=https;AccountName=acme;AccountKey=c2VjcmV0;EndpointSuffix=core.windows.net",
@@ -96,44 +96,44 @@ static SPEC: AdapterSpec = AdapterSpec {
 /// only 408 and 5xx, which the base rules cover.
 const RULES: &[OutcomeRule] = &[
     OutcomeRule {
-        condition: Condition::Code("ServerBusy"),
+        condition: RuleCondition::Code("ServerBusy"),
         class: OutcomeClass::Transient(Cause::Throttle),
         explanation: "the storage account is throttling requests",
         effects: RuleEffect::MinimumDelay,
     },
-    rule(
-        Condition::Code("OperationTimedOut"),
+    rule_without_effect(
+        RuleCondition::Code("OperationTimedOut"),
         OutcomeClass::Transient(Cause::Timeout),
         "the upload timed out in Azure Storage",
     ),
-    rule(
-        Condition::Code("ContainerBeingDeleted"),
+    rule_without_effect(
+        RuleCondition::Code("ContainerBeingDeleted"),
         OutcomeClass::Transient(Cause::Missing),
         "the container is being deleted, and may be created again",
     ),
-    rule(
-        Condition::Code("AccountBeingCreated"),
+    rule_without_effect(
+        RuleCondition::Code("AccountBeingCreated"),
         OutcomeClass::Transient(Cause::Server),
         "the storage account is being created",
     ),
-    rule(
-        Condition::Code("AuthorizationPermissionMismatch"),
+    rule_without_effect(
+        RuleCondition::Code("AuthorizationPermissionMismatch"),
         OutcomeClass::Permanent(Cause::Auth),
         "the identity needs the role Storage Blob Data Contributor on the container, or the SAS needs the permission \
          to create blobs",
     ),
-    rule(
-        Condition::Code("ContainerNotFound"),
+    rule_without_effect(
+        RuleCondition::Code("ContainerNotFound"),
         OutcomeClass::Permanent(Cause::Missing),
         "the container does not exist",
     ),
-    rule(
-        Condition::Code("ContainerDisabled"),
+    rule_without_effect(
+        RuleCondition::Code("ContainerDisabled"),
         OutcomeClass::Permanent(Cause::Missing),
         "the container is disabled",
     ),
-    rule(
-        Condition::Code("RequestBodyTooLarge"),
+    rule_without_effect(
+        RuleCondition::Code("RequestBodyTooLarge"),
         OutcomeClass::Permanent(Cause::TooLarge),
         "the blob exceeds Azure's size limit",
     ),
@@ -169,7 +169,7 @@ impl Adapter for AzureBlob {
     }
 
     fn identity_field(&self, config: &ValidatedConfig) -> Option<&'static str> {
-        entra::identity_field(config)
+        entra::field_requiring_issuer(config)
     }
 
     fn format_3_fields(&self) -> &'static [&'static str] {
@@ -299,7 +299,10 @@ impl HttpDestination for BlobContainerClient {
                 }
                 BlobAuth::Entra(client) => {
                     client
-                        .authorize(add_date_and_version(request, now).ok_or_else(unsigned)?, now)
+                        .authorize(
+                            add_date_and_version_headers(request, now).ok_or_else(unsigned)?,
+                            now,
+                        )
                         .await
                 }
             }
@@ -307,7 +310,7 @@ impl HttpDestination for BlobContainerClient {
     }
 
     fn invalidate_token(&self, rejected: &HttpRequest) -> bool {
-        matches!(&self.access, BlobAuth::Entra(client) if client.bearer.invalidate(rejected))
+        matches!(&self.access, BlobAuth::Entra(client) if client.bearer.invalidate_rejected_token(rejected))
     }
 
     fn redact_tokens(&self, response: &mut HttpResponse) {

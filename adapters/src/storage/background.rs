@@ -12,7 +12,7 @@ use crate::adapter::{OutgoingEvent, SendFault};
 use crate::net::HttpRequest;
 
 /// Calls `build` with a copy of the batch on another thread. The copy shares the payloads.
-pub(super) async fn build_request(
+pub(super) async fn build_request_on_other_thread(
     batch: &[OutgoingEvent<'_>],
     build: impl FnOnce(&[OutgoingEvent<'_>]) -> Result<HttpRequest, SendFault> + Send + 'static,
 ) -> Result<HttpRequest, SendFault> {
@@ -90,7 +90,7 @@ mod tests {
     async fn building_request_does_not_block_tasks() {
         let (sender, receiver) = mpsc::channel();
         let batch = [sample_event("evt_1", b"{}")];
-        let building = build_request(&batch, move |_| {
+        let building = build_request_on_other_thread(&batch, move |_| {
             let word: String = receiver.recv_timeout(Duration::from_secs(10)).unwrap_or_default();
             Err(SendFault::Code(word))
         });

@@ -64,7 +64,10 @@ impl ObjectFormat {
     }
 
     /// Returns the object's content, and the digest for its name.
-    pub(super) fn encode(self, batch: &[OutgoingEvent<'_>]) -> Result<(Bytes, String), SendFault> {
+    pub(super) fn encode_with_digest(
+        self,
+        batch: &[OutgoingEvent<'_>],
+    ) -> Result<(Bytes, String), SendFault> {
         let mut hash = match self {
             // This format has no prefix, because released versions name its objects by the lines alone.
             Self::NdjsonGzip => Sha256::new(),
@@ -73,18 +76,23 @@ impl ObjectFormat {
         let content = match self {
             Self::NdjsonGzip => {
                 let gzip = GzEncoder::new(Vec::new(), Compression::default());
-                let gzip = write_lines(gzip, batch, envelope::to_json, &mut hash)?;
+                let gzip = write_and_hash_json_lines(gzip, batch, envelope::to_json, &mut hash)?;
                 gzip.finish().map_err(|_| SendFault::Unsendable)?
             }
-            Self::Ndjson => write_lines(Vec::new(), batch, envelope::to_strict_json, &mut hash)?,
-            Self::Parquet => parquet_file::encode(batch, &mut hash)?,
+            Self::Ndjson => write_and_hash_json_lines(
+                Vec::new(),
+                batch,
+                envelope::to_json_without_lone_surrogates,
+                &mut hash,
+            )?,
+            Self::Parquet => parquet_file::encode_and_hash(batch, &mut hash)?,
         };
         Ok((content.into(), names::short_hex_digest(hash)))
     }
 }
 
 /// Writes one line of JSON per event, and adds the lines to `hash`.
-fn write_lines<W: Write>(
+fn write_and_hash_json_lines<W: Write>(
     mut out: W,
     batch: &[OutgoingEvent<'_>],
     encode: fn(&OutgoingEvent<'_>) -> Result<Vec<u8>, SendFault>,

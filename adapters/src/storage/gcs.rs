@@ -18,11 +18,13 @@ use crate::auth::tokens;
 use crate::http::endpoint;
 use crate::http::{AGENT, HttpDestination};
 use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, rule_without_effect};
 use crate::settings::InvalidField;
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec, KeylessFields};
+use crate::spec::{
+    AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec, KeylessAuthFields,
+};
 use crate::storage::names;
 use crate::storage::objects::{self, ObjectSettings};
 use crate::storage::upload::{self, CONDITION_FAILED, ObjectStore, UploadRejection, Uploader};
@@ -54,7 +56,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "bucket",
             form: ValueType::Text(BUCKET),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The bucket, which must already exist.",
             example: "acme-events",
         },
@@ -63,7 +65,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "endpoint",
             form: ValueType::Url,
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The URL of a private endpoint or an emulator. The default is Google's public endpoint.",
             example: "https://storage-acme.p.googleapis.com",
         },
@@ -88,8 +90,8 @@ static SPEC: AdapterSpec = AdapterSpec {
 
 /// The rules for Cloud Storage's error reasons. Google's Python client retries only the statuses 408, 429 and 5xx,
 /// which the base rules cover.
-const RULES: &[OutcomeRule] = &[rule(
-    Condition::Code("notFound"),
+const RULES: &[OutcomeRule] = &[rule_without_effect(
+    RuleCondition::Code("notFound"),
     OutcomeClass::Permanent(Cause::Missing),
     "the bucket does not exist",
 )];
@@ -99,12 +101,12 @@ impl Adapter for Gcs {
         &SPEC
     }
 
-    fn keyless_fields(&self) -> KeylessFields {
+    fn keyless_fields(&self) -> KeylessAuthFields {
         federation::KEYLESS_FIELDS
     }
 
     fn identity_field(&self, config: &ValidatedConfig) -> Option<&'static str> {
-        federation::identity_field(config)
+        federation::field_requiring_issuer(config)
     }
 
     fn open(
@@ -205,7 +207,7 @@ impl HttpDestination for GcsClient {
     }
 
     fn invalidate_token(&self, rejected: &HttpRequest) -> bool {
-        self.account.invalidate(rejected)
+        self.account.invalidate_rejected_token(rejected)
     }
 
     fn redact_tokens(&self, response: &mut HttpResponse) {
@@ -267,11 +269,12 @@ mod tests {
     #[test]
     fn object_upload_matches_golden_file() {
         let settings = serde_json::json!({ "bucket": "acme-events", "objects": "event" });
-        let settings = values::validate("settings", SPEC.settings, settings.as_object().unwrap()).unwrap();
+        let settings =
+            values::validate_fields("settings", SPEC.settings, settings.as_object().unwrap()).unwrap();
         let net = OutboundNetwork::new(crate::net::NetConfig::default()).unwrap();
         let kind = GcsClient {
-            upload: endpoint::parse("https://storage.googleapis.com/upload").unwrap(),
-            bucket: endpoint::parse("https://storage.googleapis.com/b").unwrap(),
+            upload: endpoint::parse_http_url("https://storage.googleapis.com/upload").unwrap(),
+            bucket: endpoint::parse_http_url("https://storage.googleapis.com/b").unwrap(),
             objects: ObjectSettings::from_settings(&settings).unwrap(),
             account: GoogleAccount::from_config(&google_key_config(), SCOPE, &HOST.parse().unwrap(), &net)
                 .unwrap(),

@@ -15,7 +15,7 @@ const DIGEST_BYTES: usize = 16;
 
 /// Whether each object contains a batch of events or a single event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ObjectMode {
+pub(super) enum ObjectGranularity {
     /// A batch.
     Batches,
     /// A single event.
@@ -28,10 +28,10 @@ pub(super) struct ObjectNameTemplate(String);
 
 impl ObjectNameTemplate {
     /// Parses and validates a template.
-    pub(super) fn parse(text: &str, mode: ObjectMode) -> Result<Self, String> {
+    pub(super) fn parse(text: &str, mode: ObjectGranularity) -> Result<Self, String> {
         let (needed, known) = match mode {
-            ObjectMode::Batches => ("{digest}", ["{digest}", "{type}", "{date}", "{hour}"].as_slice()),
-            ObjectMode::Events => ("{id}", ["{id}", "{type}", "{date}", "{hour}"].as_slice()),
+            ObjectGranularity::Batches => ("{digest}", ["{digest}", "{type}", "{date}", "{hour}"].as_slice()),
+            ObjectGranularity::Events => ("{id}", ["{id}", "{type}", "{date}", "{hour}"].as_slice()),
         };
         // Put a letter in place of the tenant, so that the text around it cannot join to form another placeholder.
         let bare = known
@@ -98,27 +98,27 @@ mod tests {
     #[test]
     fn template_must_produce_unique_names() {
         for (good, mode) in [
-            ("events/{date}/{digest}.ndjson.gz", ObjectMode::Batches),
-            ("year={date}/{hour}-{digest}", ObjectMode::Batches),
-            ("{type}/{digest}", ObjectMode::Batches),
-            ("{type}/{id}.json", ObjectMode::Events),
-            ("{tenant}/{digest}", ObjectMode::Batches),
-            ("{tenant}/{id}", ObjectMode::Events),
+            ("events/{date}/{digest}.ndjson.gz", ObjectGranularity::Batches),
+            ("year={date}/{hour}-{digest}", ObjectGranularity::Batches),
+            ("{type}/{digest}", ObjectGranularity::Batches),
+            ("{type}/{id}.json", ObjectGranularity::Events),
+            ("{tenant}/{digest}", ObjectGranularity::Batches),
+            ("{tenant}/{id}", ObjectGranularity::Events),
         ] {
             assert!(ObjectNameTemplate::parse(good, mode).is_ok(), "{good}");
         }
         for (invalid, mode) in [
-            ("events/{date}.gz", ObjectMode::Batches),
-            ("events/{digest}", ObjectMode::Events),
-            ("/{digest}", ObjectMode::Batches),
-            ("{digest}{id}", ObjectMode::Batches),
-            ("../events/{digest}", ObjectMode::Batches),
-            ("ä{digest}", ObjectMode::Batches),
-            ("a b{digest}", ObjectMode::Batches),
-            ("", ObjectMode::Events),
-            ("{tenant}", ObjectMode::Batches),
-            ("{ty{tenant}pe}/{digest}", ObjectMode::Batches),
-            ("{ten{type}ant}/{digest}", ObjectMode::Batches),
+            ("events/{date}.gz", ObjectGranularity::Batches),
+            ("events/{digest}", ObjectGranularity::Events),
+            ("/{digest}", ObjectGranularity::Batches),
+            ("{digest}{id}", ObjectGranularity::Batches),
+            ("../events/{digest}", ObjectGranularity::Batches),
+            ("ä{digest}", ObjectGranularity::Batches),
+            ("a b{digest}", ObjectGranularity::Batches),
+            ("", ObjectGranularity::Events),
+            ("{tenant}", ObjectGranularity::Batches),
+            ("{ty{tenant}pe}/{digest}", ObjectGranularity::Batches),
+            ("{ten{type}ant}/{digest}", ObjectGranularity::Batches),
         ] {
             assert!(ObjectNameTemplate::parse(invalid, mode).is_err(), "{invalid}");
         }
@@ -137,7 +137,7 @@ mod tests {
             let (tenant, template) = text.split_once(' ').unwrap_or(("acme", text));
             let (Ok(tenant), Ok(names)) = (
                 tenant.parse::<TenantId>(),
-                ObjectNameTemplate::parse(template, ObjectMode::Events),
+                ObjectNameTemplate::parse(template, ObjectGranularity::Events),
             ) else {
                 return;
             };

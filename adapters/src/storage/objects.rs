@@ -9,9 +9,9 @@ use crate::settings::InvalidField;
 use crate::settings::batch;
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::FieldValues;
-use crate::spec::{BatchLimits, FieldPresence, FieldSpec};
+use crate::spec::{BatchLimits, FieldRequirement, FieldSpec};
 use crate::storage::formats::ObjectFormat;
-use crate::storage::names::{ObjectMode, ObjectNameTemplate};
+use crate::storage::names::{ObjectGranularity, ObjectNameTemplate};
 
 /// The default batch limits. A batch keeps its order, because an object is stored either completely or not at all.
 pub(super) const BATCH: BatchLimits = BatchLimits {
@@ -29,7 +29,7 @@ const EVENT_NAMES: &str = "events/{date}/{id}";
 pub(super) const OBJECTS: FieldSpec = FieldSpec {
     name: "objects",
     form: ValueType::Choice(&["batch", "event"]),
-    presence: FieldPresence::Default("batch"),
+    presence: FieldRequirement::Default("batch"),
     docs: "`batch` writes many events to one file, in the format that `format` selects. `event` writes each payload \
          to its own object, byte for byte.",
     example: "batch",
@@ -42,7 +42,7 @@ pub(super) const FORMAT: FieldSpec = FieldSpec {
         ObjectFormat::Ndjson.name(),
         ObjectFormat::Parquet.name(),
     ]),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The file format of batches. The default, `ndjson.gz`, is a gzip file with one line of JSON per event. \
            `ndjson` is the same without compression. `parquet` is a table with one row per event.",
     example: "ndjson.gz",
@@ -57,7 +57,7 @@ pub(super) const KEY: FieldSpec = FieldSpec {
         // `objects` setting.
         check: |_| Ok(()),
     }),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The template for object names. `{date}` and `{hour}` are the UTC date and hour at which the object's first \
            event was accepted. The default is `events/{date}/{id}` for single events. For batches, it is \
            `events/{date}/{digest}` with the format as its extension, such as `.ndjson.gz`.",
@@ -80,13 +80,13 @@ pub(super) fn field_requiring_format_3(settings: &FieldValues) -> Option<&'stati
 /// The settings that determine how events become objects: their names, and whether each holds a batch or one event.
 pub(super) struct ObjectSettings {
     names: ObjectNameTemplate,
-    mode: ObjectMode,
+    mode: ObjectGranularity,
     format: ObjectFormat,
     pub(super) batch: BatchLimits,
 }
 
 /// An object to upload.
-pub(super) struct UploadObject<'a> {
+pub(super) struct ObjectToUpload<'a> {
     pub(super) name: String,
     pub(super) content_type: &'a str,
     /// The custom metadata that is stored with the object.
@@ -98,23 +98,26 @@ impl ObjectSettings {
     /// Reads the settings.
     pub(super) fn from_settings(settings: &FieldValues) -> Result<Self, Vec<InvalidField>> {
         let (mode, batch) = match settings.text("objects") {
-            "event" => (ObjectMode::Events, BatchLimits::SINGLE),
-            _ => (ObjectMode::Batches, batch::from_settings(settings, BATCH)),
+            "event" => (ObjectGranularity::Events, BatchLimits::SINGLE),
+            _ => (
+                ObjectGranularity::Batches,
+                batch::limits_from_settings(settings, BATCH),
+            ),
         };
         let chosen = ObjectFormat::from_name(settings.text("format"));
         let format = chosen.unwrap_or(ObjectFormat::NdjsonGzip);
         let key = match (settings.text("key"), mode) {
-            ("", ObjectMode::Events) => EVENT_NAMES.to_owned(),
-            ("", ObjectMode::Batches) => format!("{BATCH_NAMES}.{}", format.name()),
+            ("", ObjectGranularity::Events) => EVENT_NAMES.to_owned(),
+            ("", ObjectGranularity::Batches) => format!("{BATCH_NAMES}.{}", format.name()),
             (key, _) => key.to_owned(),
         };
         let names = ObjectNameTemplate::parse(&key, mode)
             .map_err(|reason| vec![InvalidField::new("settings.key", reason)])?;
         // A destination that released versions accept can have any extension.
         if chosen.is_some()
-            || (matches!(mode, ObjectMode::Batches) && field_requiring_format_3(settings).is_some())
+            || (matches!(mode, ObjectGranularity::Batches) && field_requiring_format_3(settings).is_some())
         {
-            check_format(format, mode, &key).map_err(|invalid| vec![invalid])?;
+            check_settings_match_format(format, mode, &key).map_err(|invalid| vec![invalid])?;
         }
         Ok(Self {
             names,
@@ -127,16 +130,16 @@ impl ObjectSettings {
     /// Returns whether the name includes a digest of the content, so that two objects with the same name must have the
     /// same content.
     pub(super) fn is_content_addressed(&self) -> bool {
-        self.mode == ObjectMode::Batches
+        self.mode == ObjectGranularity::Batches
     }
 
     /// Returns the object for these events.
     pub(super) fn build_object<'a>(
         &self,
         batch: &'a [OutgoingEvent<'_>],
-    ) -> Result<UploadObject<'a>, SendFault> {
+    ) -> Result<ObjectToUpload<'a>, SendFault> {
         match (self.mode, batch) {
-            (ObjectMode::Events, [dispatch]) => Ok(UploadObject {
+            (ObjectGranularity::Events, [dispatch]) => Ok(ObjectToUpload {
                 name: self.names.expand(dispatch, "")?,
                 content_type: dispatch.content_type,
                 metadata: vec![
@@ -145,24 +148,28 @@ impl ObjectSettings {
                 ],
                 body: dispatch.body.clone(),
             }),
-            (ObjectMode::Batches, [first, ..]) => {
-                let (body, digest) = self.format.encode(batch)?;
-                Ok(UploadObject {
+            (ObjectGranularity::Batches, [first, ..]) => {
+                let (body, digest) = self.format.encode_with_digest(batch)?;
+                Ok(ObjectToUpload {
                     name: self.names.expand(first, &digest)?,
                     content_type: self.format.content_type(),
                     metadata: Vec::new(),
                     body,
                 })
             }
-            (ObjectMode::Events | ObjectMode::Batches, _) => Err(SendFault::Unsendable),
+            (ObjectGranularity::Events | ObjectGranularity::Batches, _) => Err(SendFault::Unsendable),
         }
     }
 }
 
 /// Checks that the other settings agree with the format.
-fn check_format(format: ObjectFormat, mode: ObjectMode, key: &str) -> Result<(), InvalidField> {
+fn check_settings_match_format(
+    format: ObjectFormat,
+    mode: ObjectGranularity,
+    key: &str,
+) -> Result<(), InvalidField> {
     let name = format.name();
-    if mode == ObjectMode::Events {
+    if mode == ObjectGranularity::Events {
         let reason = format!("`{name}` applies only to batches, but `settings.objects` is `event`");
         return Err(InvalidField::new("settings.format", reason));
     }

@@ -33,7 +33,7 @@ const SCHEMA: &str = "message event {
 }";
 
 /// Returns the file, and adds the values of all columns to `hash`.
-pub(super) fn encode(batch: &[OutgoingEvent<'_>], hash: &mut Sha256) -> Result<Vec<u8>, SendFault> {
+pub(super) fn encode_and_hash(batch: &[OutgoingEvent<'_>], hash: &mut Sha256) -> Result<Vec<u8>, SendFault> {
     write_file(batch, hash).map_err(|_| SendFault::Unsendable)
 }
 
@@ -118,7 +118,10 @@ impl RowGroupColumnWriter<'_> {
     }
 
     fn write_times(&mut self) -> Result<(), ParquetError> {
-        let micros = self.batch.iter().map(|event| i64::try_from(event.time().0));
+        let micros = self
+            .batch
+            .iter()
+            .map(|event| i64::try_from(event.occurred_at().0));
         let micros: Vec<i64> = micros.collect::<Result<_, _>>()?;
         for time in &micros {
             self.hash.update(time.to_be_bytes());

@@ -26,7 +26,9 @@ use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
 use crate::settings::InvalidField;
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec, KeylessFields};
+use crate::spec::{
+    AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec, KeylessAuthFields,
+};
 use crate::storage::names;
 use crate::storage::objects::{self, ObjectSettings};
 use crate::storage::upload::{self, ObjectStore, UploadRejection, Uploader};
@@ -46,21 +48,21 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "bucket",
             form: ValueType::Text(BUCKET),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The bucket, which must already exist.",
             example: "acme-events",
         },
         FieldSpec {
             name: "region",
             form: ValueType::Text(aws::REGION),
-            presence: FieldPresence::Default("us-east-1"),
+            presence: FieldRequirement::Default("us-east-1"),
             docs: "The bucket's region. Most S3-compatible stores accept any value.",
             example: "eu-central-1",
         },
         FieldSpec {
             name: "endpoint",
             form: ValueType::Url,
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The URL of an S3-compatible store, without the bucket name. The default is Amazon's endpoint for \
                  the region.",
             example: "https://minio.example.com",
@@ -75,21 +77,21 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "storage_class",
             form: ValueType::Text(CLASS),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The storage class of the objects. The default is the store's standard class.",
             example: "STANDARD_IA",
         },
         FieldSpec {
             name: "encryption",
             form: ValueType::Choice(&["AES256", "aws:kms", "aws:kms:dsse"]),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The server-side encryption to request with each upload. By default the bucket's configuration applies.",
             example: "aws:kms",
         },
         FieldSpec {
             name: "kms_key_id",
             form: ValueType::Text(KMS_KEY),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The KMS key that encrypts the objects. If you set it, `encryption` defaults to `aws:kms`. If you \
                  leave it empty and set `encryption` to `aws:kms`, S3 uses Amazon's managed key, even if the bucket \
                  has a default key.",
@@ -108,7 +110,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         "batch",
     ],
     credential: &[
-        aws::access_key_id_field(
+        aws::access_key_id_field_spec(
             "The access key of a user that has the `s3:PutObject` permission on the bucket.",
         ),
         aws::SECRET_ACCESS_KEY,
@@ -146,12 +148,12 @@ impl Adapter for S3 {
         )))
     }
 
-    fn keyless_fields(&self) -> KeylessFields {
+    fn keyless_fields(&self) -> KeylessAuthFields {
         aws::KEYLESS_FIELDS
     }
 
     fn identity_field(&self, config: &ValidatedConfig) -> Option<&'static str> {
-        aws::identity_field(config)
+        aws::field_requiring_issuer(config)
     }
 
     fn format_3_fields(&self) -> &'static [&'static str] {
@@ -204,9 +206,9 @@ fn base_url(bucket: &str, region: &str, endpoint: Option<&Url>) -> Result<Url, V
         Some(endpoint) => endpoint::join_path(endpoint.as_str(), &format!("{bucket}/")),
         // The wildcard certificate for `*.s3` does not cover a bucket name that contains a dot.
         None if bucket.contains('.') => {
-            endpoint::parse(&format!("https://s3.{}/{bucket}/", aws::region_domain(region)?))
+            endpoint::parse_http_url(&format!("https://s3.{}/{bucket}/", aws::region_domain(region)?))
         }
-        None => endpoint::parse(&format!("https://{bucket}.s3.{}/", aws::region_domain(region)?)),
+        None => endpoint::parse_http_url(&format!("https://{bucket}.s3.{}/", aws::region_domain(region)?)),
     };
     url.map_err(|reason| vec![InvalidField::new("settings.endpoint", reason)])
 }
@@ -364,7 +366,7 @@ impl HttpDestination for S3Client {
     }
 
     fn invalidate_token(&self, rejected: &HttpRequest) -> bool {
-        self.signer.invalidate(rejected)
+        self.signer.invalidate_rejected_keys(rejected)
     }
 
     fn redact_tokens(&self, response: &mut HttpResponse) {

@@ -19,7 +19,7 @@ use crate::envelope::to_datetime;
 use crate::http::preview::RequestPreview;
 use crate::http::{HttpDestination, HttpDestinationClient};
 use crate::net::{HttpRequest, OutboundNetwork};
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, classify, rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, classify_send_result, rule_without_effect};
 use crate::send::GRACE;
 use crate::spec::{AdapterSpec, BatchLimits};
 use crate::storage::background;
@@ -34,13 +34,13 @@ const TEST_OBJECT_EXISTS: &str = "test object exists";
 
 /// The rules for the codes that this module reports.
 pub(super) const RULES: &[OutcomeRule] = &[
-    rule(
-        Condition::Code(OBJECT_EXISTS),
+    rule_without_effect(
+        RuleCondition::Code(OBJECT_EXISTS),
         OutcomeClass::Delivered,
         "the store reported that the object already exists",
     ),
-    rule(
-        Condition::Code(TEST_OBJECT_EXISTS),
+    rule_without_effect(
+        RuleCondition::Code(TEST_OBJECT_EXISTS),
         OutcomeClass::Permanent(Cause::Rejected),
         "the store reported that the test event's object already exists, although its name is new and random",
     ),
@@ -48,8 +48,8 @@ pub(super) const RULES: &[OutcomeRule] = &[
 
 /// The rule for a 412 response that does not prove that the object exists. The cause `Auth` marks it as a problem of
 /// the whole destination, so the node does not split the batch.
-pub(super) const OTHER_412: &[OutcomeRule] = &[rule(
-    Condition::Status(412, 412),
+pub(super) const OTHER_412: &[OutcomeRule] = &[rule_without_effect(
+    RuleCondition::Status(412, 412),
     OutcomeClass::Permanent(Cause::Auth),
     "a policy of the bucket or organization rejected the upload, for example because the upload does not use \
      the required encryption",
@@ -99,7 +99,7 @@ pub(super) struct Uploader<S> {
 
 /// The start time and the deadline of one attempt.
 #[derive(Clone, Copy)]
-struct AttemptTimes {
+struct AttemptStartAndDeadline {
     now: Option<Timestamp>,
     deadline: Instant,
 }
@@ -113,7 +113,9 @@ impl<S: ObjectStore> DestinationClient for Uploader<S> {
     async fn send(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
         let start = Instant::now();
         let http = Arc::clone(&self.http);
-        let request = background::build_request(batch, move |batch| http.kind.build_request(batch)).await;
+        let request =
+            background::build_request_on_other_thread(batch, move |batch| http.kind.build_request(batch))
+                .await;
         let reply = match request {
             Ok(request) => self.upload(request, batch).await,
             Err(fault) => SendResult::from_fault(fault, unsendable_reason(batch)),
@@ -139,7 +141,7 @@ impl<S: ObjectStore> Uploader<S> {
             spec,
             http: Arc::new(HttpDestinationClient {
                 kind,
-                connections: net.new_http_connections(),
+                connections: net.new_http_connection_pool(),
             }),
             time_limit: net.stream_connector().total_timeout,
             unconditional: AtomicBool::new(false),
@@ -148,7 +150,7 @@ impl<S: ObjectStore> Uploader<S> {
 
     async fn upload(&self, mut request: HttpRequest, batch: &[OutgoingEvent<'_>]) -> SendResult {
         let store = &self.http.kind;
-        let times = AttemptTimes {
+        let times = AttemptStartAndDeadline {
             now: batch.first().map(|first| first.now),
             deadline: Instant::now() + self.time_limit,
         };
@@ -162,7 +164,7 @@ impl<S: ObjectStore> Uploader<S> {
         // report its own timeout, which names the server.
         let deadline = times.deadline + GRACE / 2;
         let mut first = self
-            .send_before_deadline(request.clone(), AttemptTimes { deadline, ..times })
+            .send_before_deadline(request.clone(), AttemptStartAndDeadline { deadline, ..times })
             .await;
         if let Some(readdressed) = store.with_alternate_url(&request, error_code(&first)) {
             request = readdressed;
@@ -180,12 +182,12 @@ impl<S: ObjectStore> Uploader<S> {
             None => is_conditional && first.observed.status == Some(412),
         };
         if !needs_second {
-            return self.final_result(first, rejection, is_test);
+            return self.normalize_object_exists_result(first, rejection, is_test);
         }
 
         store.remove_condition(&mut request);
         let second = self.send_before_deadline(request, times).await;
-        match (rejection, classify(self.spec, &second)) {
+        match (rejection, classify_send_result(self.spec, &second)) {
             (Some(UploadRejection::NoConditions), Outcome::Delivered) => {
                 self.unconditional.store(true, Ordering::Relaxed);
                 second
@@ -196,17 +198,17 @@ impl<S: ObjectStore> Uploader<S> {
             (Some(UploadRejection::Exists), Outcome::Failed(failure))
                 if failure.class == FailureClass::Permanent =>
             {
-                self.final_result(first, rejection, is_test)
+                self.normalize_object_exists_result(first, rejection, is_test)
             }
             _ => {
                 let rejection = self.classify_rejection(&second, false);
-                self.final_result(second, rejection, is_test)
+                self.normalize_object_exists_result(second, rejection, is_test)
             }
         }
     }
 
     /// Sends a request within the attempt's time limit.
-    async fn send_before_deadline(&self, request: HttpRequest, times: AttemptTimes) -> SendResult {
+    async fn send_before_deadline(&self, request: HttpRequest, times: AttemptStartAndDeadline) -> SendResult {
         let reply = timeout_at(times.deadline, self.http.send_request(request, times.now, 0)).await;
         reply.unwrap_or_else(|_| {
             SendResult::from_fault(
@@ -218,7 +220,7 @@ impl<S: ObjectStore> Uploader<S> {
 
     /// Returns the attempt's reply. If the response means that the object exists, its error code is replaced with
     /// `OBJECT_EXISTS` or `TEST_OBJECT_EXISTS`.
-    fn final_result(
+    fn normalize_object_exists_result(
         &self,
         mut reply: SendResult,
         rejection: Option<UploadRejection>,
@@ -252,7 +254,10 @@ impl<S: ObjectStore> Uploader<S> {
 
 /// Explains why no request could be built for these events.
 fn unsendable_reason(batch: &[OutgoingEvent<'_>]) -> &'static str {
-    if batch.iter().any(|event| to_datetime(event.time()).is_err()) {
+    if batch
+        .iter()
+        .any(|event| to_datetime(event.occurred_at()).is_err())
+    {
         "the event's time is later than 9999-12-30T22:00:00Z, the latest that a line of JSON can hold"
     } else {
         "the event cannot be written as an object"

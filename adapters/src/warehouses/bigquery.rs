@@ -29,7 +29,9 @@ use crate::settings::columns::ColumnMapping;
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, columns, template};
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec, KeylessFields};
+use crate::spec::{
+    AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec, KeylessAuthFields,
+};
 use crate::warehouses::{code_for_classification, permanent_rule, transient_rule, truncate_code};
 
 mod client;
@@ -102,21 +104,21 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "project",
             form: ValueType::Text(PROJECT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The project that contains the dataset. The default is the key file's project, so it is required without a key file.",
             example: "acme-prod",
         },
         FieldSpec {
             name: "dataset",
             form: ValueType::Text(NAME),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The dataset that contains the table.",
             example: "shop",
         },
         FieldSpec {
             name: "table",
             form: ValueType::Text(TABLE),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The table that receives the rows. It must already exist.",
             example: "events",
         },
@@ -126,7 +128,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "endpoint",
             form: ValueType::Url,
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The URL of an emulator or a private endpoint. The default is Google's public endpoint.",
             example: "https://bigquery-acme.p.googleapis.com",
         },
@@ -205,12 +207,12 @@ impl Adapter for BigQuery {
         &["settings.workload_identity_provider", "settings.service_account"]
     }
 
-    fn keyless_fields(&self) -> KeylessFields {
+    fn keyless_fields(&self) -> KeylessAuthFields {
         federation::KEYLESS_FIELDS
     }
 
     fn identity_field(&self, config: &ValidatedConfig) -> Option<&'static str> {
-        federation::identity_field(config)
+        federation::field_requiring_issuer(config)
     }
 
     fn open(
@@ -236,12 +238,12 @@ impl Adapter for BigQuery {
         let http = HttpDestinationClient {
             kind: BigQueryApi {
                 table: settings.text("table").to_owned(),
-                columns: columns::parse_setting(&settings.map("columns"))?,
+                columns: columns::parse_columns_setting(&settings.map("columns"))?,
                 account: GoogleAccount::from_config(config, SCOPE, &tables, net)?,
                 tables,
-                batch: batch::from_settings(settings, BATCH),
+                batch: batch::limits_from_settings(settings, BATCH),
             },
-            connections: net.new_http_connections(),
+            connections: net.new_http_connection_pool(),
         };
         let time_limit = net.stream_connector().total_timeout;
         Ok(Arc::new(BigQueryClient {
@@ -372,7 +374,7 @@ impl HttpDestination for BigQueryApi {
     }
 
     fn invalidate_token(&self, rejected: &HttpRequest) -> bool {
-        self.account.invalidate(rejected)
+        self.account.invalidate_rejected_token(rejected)
     }
 
     fn redact_tokens(&self, response: &mut HttpResponse) {

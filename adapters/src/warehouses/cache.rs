@@ -17,12 +17,12 @@ const TABLES_MAX: usize = 256;
 
 /// A description of each table, by the table's name.
 #[derive(Default)]
-pub(super) struct TableCache<T>(Mutex<HashMap<String, (Instant, T)>>);
+pub(super) struct TableSchemaCache<T>(Mutex<HashMap<String, (Instant, T)>>);
 
-impl TableCache<ColumnTypes> {
+impl TableSchemaCache<ColumnTypes> {
     /// Builds a batch's request. `describe` is awaited only if a column stores a field of the payload, and the table's
     /// types are not cached or a field does not fit them. The table may have changed in that case.
-    pub(super) async fn build_request(
+    pub(super) async fn build_request_with_column_types(
         &self,
         table: &str,
         columns: &ColumnMapping,
@@ -41,14 +41,14 @@ impl TableCache<ColumnTypes> {
     }
 
     /// Discards a table's types if the server rejected a row, which may be because the table has changed.
-    pub(super) fn remove_if_failed(&self, table: &str, reply: &SendResult) {
+    pub(super) fn invalidate_if_row_rejected(&self, table: &str, reply: &SendResult) {
         if reply.fault.is_some() || reply.events.iter().any(|event| event.fault.is_some()) {
             self.remove(table);
         }
     }
 }
 
-impl<T: Clone> TableCache<T> {
+impl<T: Clone> TableSchemaCache<T> {
     pub(super) fn get(&self, table: &str) -> Option<T> {
         let tables = self.lock_tables();
         let (read, description) = tables.get(table)?;

@@ -21,7 +21,7 @@ use crate::settings::columns::ColumnMapping;
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, columns, template};
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
 use crate::warehouses::code_for_classification;
 
 mod client;
@@ -57,21 +57,21 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "url",
             form: ValueType::Url,
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The URL of the server's HTTP interface, which is usually on port 8443 or 8123.",
             example: "https://clickhouse.example.com:8443",
         },
         FieldSpec {
             name: "database",
             form: ValueType::Text(ValueType::NAME),
-            presence: FieldPresence::Default("default"),
+            presence: FieldRequirement::Default("default"),
             docs: "The database that contains the table.",
             example: "analytics",
         },
         FieldSpec {
             name: "table",
             form: ValueType::Text(template::TABLE),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The table that receives the rows. It must already exist.",
             example: "events",
         },
@@ -84,14 +84,14 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "user",
             form: ValueType::Text(HEADER),
-            presence: FieldPresence::Default("default"),
+            presence: FieldRequirement::Default("default"),
             docs: "The ClickHouse user, who needs only the `INSERT` privilege on the table.",
             example: "pushrail",
         },
         FieldSpec {
             name: "password",
             form: ValueType::Secret(HEADER),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The user's password. If you omit it and set both `user` and `client_certificate`, the certificate is \
                  the login.",
             example: "correct horse",
@@ -122,7 +122,7 @@ impl Adapter for ClickHouse {
         let url = url
             .ok_or_else(|| vec![InvalidField::new("settings.url", "required")])?
             .clone();
-        let columns = columns::parse_setting(&settings.map("columns"))?;
+        let columns = columns::parse_columns_setting(&settings.map("columns"))?;
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         for (name, field) in [(USER, "user"), (KEY, "password")] {
@@ -141,8 +141,8 @@ impl Adapter for ClickHouse {
         }
         let credential = &config.credential;
         if client_certificate::is_configured(credential)
-            && credential.is_set("user")
-            && !credential.is_set("password")
+            && credential.is_explicitly_set("user")
+            && !credential.is_explicitly_set("password")
         {
             headers.remove(KEY);
             headers.insert(CERTIFICATE_LOGIN, HeaderValue::from_static("on"));
@@ -160,9 +160,9 @@ impl Adapter for ClickHouse {
                 table: settings.text("table").to_owned(),
                 columns,
                 headers,
-                batch: batch::from_settings(settings, BATCH),
+                batch: batch::limits_from_settings(settings, BATCH),
             },
-            connections: net.new_http_connections(),
+            connections: net.new_http_connection_pool(),
         };
         Ok(Arc::new(ClickHouseClient::new(
             http,
@@ -221,7 +221,7 @@ impl ClickHouseApi {
         })
     }
 
-    fn describe_request(&self, table: &str) -> HttpRequest {
+    fn describe_table_request(&self, table: &str) -> HttpRequest {
         self.query_request(&format!(
             "DESCRIBE TABLE {} FORMAT JSONEachRow",
             self.qualified_table_name(table)

@@ -21,13 +21,13 @@ use crate::http::endpoint;
 use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
 use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
 use crate::quote::{snowflake_identifier as quoted, snowflake_stored_name as stored_name};
-use crate::rules::{Condition, OTHER_CODE};
+use crate::rules::{OTHER_CODE, RuleCondition};
 use crate::settings::InvalidField;
 use crate::settings::columns::{ColumnMapping, EventPart};
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, columns, template};
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
 use crate::warehouses::{code_for_classification, truncate_code};
 
 mod client;
@@ -78,35 +78,35 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "account",
             form: ValueType::Text(ACCOUNT),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The part of the account's host name before `.snowflakecomputing.com`.",
             example: "acme-prod",
         },
         FieldSpec {
             name: "database",
             form: ValueType::Text(ValueType::NAME),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The database that contains the schema.",
             example: "SHOP",
         },
         FieldSpec {
             name: "schema",
             form: ValueType::Text(ValueType::NAME),
-            presence: FieldPresence::Default("PUBLIC"),
+            presence: FieldRequirement::Default("PUBLIC"),
             docs: "The schema that contains the table.",
             example: "EVENTS",
         },
         FieldSpec {
             name: "table",
             form: ValueType::Text(template::TABLE),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The table that receives the rows. It must already exist.",
             example: "EVENTS",
         },
         FieldSpec {
             name: "warehouse",
             form: ValueType::Text(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The warehouse that runs the SQL statements that write the rows. The default is the user's default \
                  warehouse.",
             example: "LOADING",
@@ -114,7 +114,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "role",
             form: ValueType::Text(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The Snowflake role that is used to write to the table. The default is the user's default role.",
             example: "PUSHRAIL",
         },
@@ -122,7 +122,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "endpoint",
             form: ValueType::Url,
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "An alternative URL for the account, such as its private connectivity URL.",
             example: "https://acme-prod.privatelink.snowflakecomputing.com",
         },
@@ -141,7 +141,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "user",
             form: ValueType::Text(ValueType::NAME),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The Snowflake user, who needs the `USAGE` privilege on the warehouse, database and schema, and the \
                  `SELECT` and `INSERT` privileges on the table.",
             example: "PUSHRAIL",
@@ -152,14 +152,14 @@ static SPEC: AdapterSpec = AdapterSpec {
                 description: "a private RSA key in PEM format",
                 check: key::validate,
             }),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The private key that matches the user's `RSA_PUBLIC_KEY`.",
             example: "-----BEGIN PRIVATE KEY-----",
         },
         FieldSpec {
             name: "passphrase",
             form: ValueType::Secret(ValueType::FREE_TEXT),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The passphrase of the private key. It is used only if the key is encrypted.",
             example: "correct horse",
         },
@@ -206,7 +206,7 @@ impl Adapter for Snowflake {
         // Snowflake's authentication tokens name the account without its region, so remove the region.
         let account_name = account.split('.').next().unwrap_or_default();
         let user = format!("{account_name}.{}", config.credential.text("user")).to_uppercase();
-        let columns = columns::parse_setting(&settings.map("columns"))?;
+        let columns = columns::parse_columns_setting(&settings.map("columns"))?;
         let time_limit = net.stream_connector().total_timeout;
         let http = HttpDestinationClient {
             kind: SnowflakeApi {
@@ -219,10 +219,10 @@ impl Adapter for Snowflake {
                     .map(|name| (name, stored_name(settings.text(name))))
                     .into(),
                 columns,
-                batch: batch::from_settings(settings, BATCH),
-                timeout_seconds: timeout_seconds(time_limit),
+                batch: batch::limits_from_settings(settings, BATCH),
+                timeout_seconds: statement_timeout_seconds(time_limit),
             },
-            connections: net.new_http_connections(),
+            connections: net.new_http_connection_pool(),
         };
         Ok(Arc::new(SnowflakeClient {
             http,
@@ -234,7 +234,7 @@ impl Adapter for Snowflake {
 
 /// Returns the timeout for a statement, chosen so that the statement ends before the attempt times out. The result is
 /// never zero, because Snowflake treats zero as its maximum timeout.
-fn timeout_seconds(attempt: Duration) -> u64 {
+fn statement_timeout_seconds(attempt: Duration) -> u64 {
     let margin = (attempt / 4).min(TIMEOUT_MARGIN_MAX);
     attempt.saturating_sub(margin).as_secs().max(1)
 }
@@ -438,7 +438,7 @@ impl HttpDestination for SnowflakeApi {
             status == StatusCode::UNPROCESSABLE_ENTITY || (status.is_success() && is_error);
         let has_rule = || {
             SPEC.rules()
-                .any(|rule| matches!(rule.condition, Condition::Code(known) if known == code))
+                .any(|rule| matches!(rule.condition, RuleCondition::Code(known) if known == code))
         };
         if statement_failed && state_is_error && !has_rule() {
             Some(truncate_code(&format!("sqlState {state} ({code})")))

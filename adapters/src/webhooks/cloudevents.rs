@@ -26,12 +26,12 @@ use crate::net::client_certificate::{self, alerts};
 use crate::net::trust;
 use crate::net::{HttpRequest, OutboundNetwork, SendError};
 use crate::retry_statuses;
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, rule_without_effect};
 use crate::settings::InvalidField;
 use crate::settings::value_type::{MapFormat, TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, template};
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
 use crate::trace_forwarding::{self, TraceForwarding};
 use crate::webhooks::GONE;
 use crate::webhooks::headers::{self, HeaderVisibility};
@@ -77,14 +77,14 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "url",
             form: ValueType::Url,
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The URL to which events are posted.",
             example: "https://broker.example.com/acme/default",
         },
         FieldSpec {
             name: "mode",
             form: ValueType::Choice(&["structured", "binary", "batch"]),
-            presence: FieldPresence::Default("structured"),
+            presence: FieldRequirement::Default("structured"),
             docs: "How events are encoded. `structured` sends a JSON object with the payload in `data`, or in \
                  `data_base64` for binary data. `binary` sends the payload as the body and the attributes as \
                  headers. `batch` sends an array of structured events.",
@@ -93,7 +93,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "source",
             form: template::NAME,
-            presence: FieldPresence::Default("/pushrail/{tenant}"),
+            presence: FieldRequirement::Default("/pushrail/{tenant}"),
             docs: "The CloudEvents `source` of the events. If an event was published with an attribute named \
                  `source`, that attribute is used instead.",
             example: "https://shop.example.com/{tenant}",
@@ -101,7 +101,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "type",
             form: template::NAME,
-            presence: FieldPresence::Default("{type}"),
+            presence: FieldRequirement::Default("{type}"),
             docs: "The CloudEvents `type` attribute of the events. The CloudEvents specification recommends a reverse \
                  domain name as a prefix.",
             example: "com.example.{type}",
@@ -112,7 +112,7 @@ static SPEC: AdapterSpec = AdapterSpec {
                 description: HEADERS,
                 check: |members| headers::parse(members, HeaderVisibility::Public).map(drop),
             }),
-            presence: FieldPresence::Default("{}"),
+            presence: FieldRequirement::Default("{}"),
             docs: "Headers to send with every request. Put secret headers in the credential.",
             example: r#"{"x-tenant":"acme"}"#,
         },
@@ -144,7 +144,7 @@ static SPEC: AdapterSpec = AdapterSpec {
                 description: HEADERS,
                 check: |members| headers::parse(members, HeaderVisibility::Secret).map(drop),
             }),
-            presence: FieldPresence::Default("{}"),
+            presence: FieldRequirement::Default("{}"),
             docs: "Secret headers for every request. They override headers of the same name in the settings.",
             example: r#"{"authorization":"Bearer 3f0a"}"#,
         },
@@ -157,7 +157,7 @@ static SPEC: AdapterSpec = AdapterSpec {
                     text => SigningSecret::parse(text).map(drop),
                 },
             }),
-            presence: FieldPresence::Default(""),
+            presence: FieldRequirement::Default(""),
             docs: "The signing secret. If it is set, Pushrail signs each request in the same way as for a `webhook` \
                  destination.",
             example: "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
@@ -173,8 +173,8 @@ static SPEC: AdapterSpec = AdapterSpec {
     own_rules: &[alerts::RULES, tokens::RULES, GONE, RULES],
 };
 
-const RULES: &[OutcomeRule] = &[rule(
-    Condition::Status(415, 415),
+const RULES: &[OutcomeRule] = &[rule_without_effect(
+    RuleCondition::Status(415, 415),
     OutcomeClass::Permanent(Cause::Missing),
     "the receiver does not accept CloudEvents in the `mode` that this destination uses",
 )];
@@ -221,11 +221,11 @@ impl Adapter for CloudEvents {
                 signatures: WebhookSigner::from_config(config)?,
                 client: OAuthClient::from_config(config, net)?,
                 batch: match mode {
-                    ContentMode::Batch => batch::from_settings(settings, BATCH),
+                    ContentMode::Batch => batch::limits_from_settings(settings, BATCH),
                     ContentMode::Structured | ContentMode::Binary => BatchLimits::SINGLE,
                 },
             },
-            connections: net.new_http_connections(),
+            connections: net.new_http_connection_pool(),
         }))
     }
 }
@@ -281,10 +281,10 @@ impl CloudEventsClient {
         // `userid` replaces it.
         let (exact, others): (Vec<_>, Vec<_>) = attributes
             .iter()
-            .partition(|(name, _)| **name == extension_name(name));
+            .partition(|(name, _)| **name == to_extension_attribute_name(name));
         let extensions = others.into_iter().chain(exact);
         let mut context: BTreeMap<String, String> = extensions
-            .map(|(name, value)| (extension_name(name), value.clone()))
+            .map(|(name, value)| (to_extension_attribute_name(name), value.clone()))
             .filter(|(name, _)| (1..=NAME_MAX).contains(&name.len()) && !RESERVED.contains(&name.as_str()))
             .collect();
         let own = |name: &str| attributes.get(name).filter(|value| !value.is_empty()).cloned();
@@ -294,7 +294,7 @@ impl CloudEventsClient {
         let source = own("source").unwrap_or_else(|| template::expand(&self.source, dispatch));
         set("source", uri::encode_reference(&source));
         set("type", template::expand(&self.event_type, dispatch));
-        set("time", envelope::to_datetime(dispatch.time())?.to_string());
+        set("time", envelope::to_datetime(dispatch.occurred_at())?.to_string());
         if let Some(subject) = own("subject") {
             set("subject", subject);
         }
@@ -308,7 +308,7 @@ impl CloudEventsClient {
         if !dispatch.details.ordering_key.is_empty() {
             set("partitionkey", dispatch.details.ordering_key.clone());
         }
-        for (name, value) in self.forwarding.attributes(dispatch.details) {
+        for (name, value) in self.forwarding.message_trace_attributes(dispatch.details) {
             set(name, value);
         }
         Ok(context)
@@ -337,7 +337,7 @@ impl CloudEventsClient {
 }
 
 /// Converts an attribute's name to the lower-case letters and digits that the specification allows.
-fn extension_name(name: &str) -> String {
+fn to_extension_attribute_name(name: &str) -> String {
     let allowed = name.chars().filter(char::is_ascii_alphanumeric);
     allowed.map(|next| next.to_ascii_lowercase()).collect()
 }
@@ -388,7 +388,7 @@ impl HttpDestination for CloudEventsClient {
         if let Some(first) = batch.first() {
             let id = match batch.len() {
                 1 => first.event_id.clone(),
-                _ => format!("batch_{}", batch::digest(batch)),
+                _ => format!("batch_{}", batch::event_ids_digest(batch)),
             };
             self.signatures
                 .sign(&mut headers, &id, first.now.0 / 1_000_000, &body)?;
@@ -417,6 +417,6 @@ impl HttpDestination for CloudEventsClient {
     fn invalidate_token(&self, rejected: &HttpRequest) -> bool {
         self.client
             .as_ref()
-            .is_some_and(|client| client.invalidate(rejected))
+            .is_some_and(|client| client.invalidate_rejected_token(rejected))
     }
 }

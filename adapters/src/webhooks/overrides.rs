@@ -23,7 +23,7 @@ impl RequestOverrides {
     /// Validates the URL, method and headers that a transform set. An empty URL or method means no change. An error
     /// names the invalid field.
     pub fn parse(url: &str, method: &str, raw_headers: &BTreeMap<String, String>) -> Result<Self, String> {
-        let url = (!url.is_empty()).then(|| endpoint::parse(url));
+        let url = (!url.is_empty()).then(|| endpoint::parse_http_url(url));
         let method = match method.to_ascii_uppercase().as_str() {
             "" => None,
             "POST" => Some(Method::POST),

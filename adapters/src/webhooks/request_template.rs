@@ -51,7 +51,7 @@ impl RequestTemplate {
     pub fn from_settings(settings: &[u8]) -> Option<Self> {
         let settings = Settings::parse(settings).ok()?;
         let config = ValidatedConfig {
-            settings: values::validate("settings", SPEC.settings, settings.as_object()).ok()?,
+            settings: values::validate_fields("settings", SPEC.settings, settings.as_object()).ok()?,
             ..ValidatedConfig::default()
         };
         Self::from_config(&config).ok()

@@ -13,7 +13,7 @@ use crate::auth::sign::standard_webhooks::SigningSecret;
 use crate::settings::InvalidField;
 use crate::settings::value_type::{MapFormat, TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 use crate::webhooks::headers::{self, HeaderVisibility};
 
 /// The default prefix of the `id`, `timestamp`, `signature` and `event-type` headers.
@@ -40,7 +40,7 @@ pub(super) const HEADER_PREFIX: FieldSpec = FieldSpec {
             is_valid.then_some(()).ok_or_else(reason)
         },
     }),
-    presence: FieldPresence::Default(PREFIX),
+    presence: FieldRequirement::Default(PREFIX),
     docs: "The prefix of the `id`, `timestamp`, `signature` and `event-type` headers. Change it if the receiver \
          expects other names. For example, the prefix `svix-` produces `svix-signature`.",
     example: "svix-",
@@ -53,7 +53,7 @@ pub(super) const SIGNATURE_HEADERS: FieldSpec = FieldSpec {
              or `{id}`",
         check: |members| parse_signature_headers(members).map(drop),
     }),
-    presence: FieldPresence::Default("{}"),
+    presence: FieldRequirement::Default("{}"),
     docs: "Additional signature headers, for a receiver that expects another sender's signature format. In each \
          template, `{hex}` or `{base64}` is replaced with the HMAC-SHA256 of `signed_text`. `{timestamp}` and `{id}` \
          have the same values as in `signed_text`. During a secret rotation, these signatures use the new secret.",
@@ -64,9 +64,9 @@ pub(super) const SIGNED_TEXT: FieldSpec = FieldSpec {
     name: "signed_text",
     form: ValueType::Text(TextFormat {
         description: "a template of up to 256 bytes that contains `{body}` once, and optionally `{id}` and `{timestamp}`",
-        check: check_signed_text,
+        check: check_signed_content_template,
     }),
-    presence: FieldPresence::Default(BODY),
+    presence: FieldRequirement::Default(BODY),
     docs: "The text that the signatures in `signature_headers` cover. `{body}` is replaced with the request body, \
          `{id}` with the event's id, and `{timestamp}` with the start of the attempt in seconds since 1970. The \
          Standard Webhooks signature is not affected.",
@@ -162,13 +162,13 @@ pub(super) fn prefixed_header_name(
 }
 
 /// Returns whether a template in `signature_headers` contains `{id}` or `{timestamp}`.
-pub(super) fn has_id_or_timestamp(config: &ValidatedConfig) -> bool {
+pub(super) fn uses_id_or_timestamp_placeholder(config: &ValidatedConfig) -> bool {
     let members = config.settings.map(SIGNATURE_HEADERS.name);
     let mut templates = members.values().filter_map(Value::as_str);
     templates.any(|template| template.contains(ID) || template.contains(TIMESTAMP))
 }
 
-fn check_signed_text(text: &str) -> Result<(), String> {
+fn check_signed_content_template(text: &str) -> Result<(), String> {
     if text.len() > SIGNED_TEXT_BYTES_MAX {
         return Err(format!(
             "must have at most {SIGNED_TEXT_BYTES_MAX} bytes, not {}",
@@ -232,15 +232,15 @@ mod tests {
         const SECRET: &[FieldSpec] = &[FieldSpec {
             name: "secret",
             form: ValueType::Secret(SigningSecret::FORM),
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "",
             example: "",
         }];
         const SETTINGS: &[FieldSpec] = &[HEADER_PREFIX, SIGNATURE_HEADERS, SIGNED_TEXT];
         let json = |text| serde_json::from_str(text).unwrap();
         let config = ValidatedConfig {
-            settings: values::validate("settings", SETTINGS, &json(settings))?,
-            credential: values::validate("credential", SECRET, &json(credential))?,
+            settings: values::validate_fields("settings", SETTINGS, &json(settings))?,
+            credential: values::validate_fields("credential", SECRET, &json(credential))?,
             previous: Vec::new(),
         };
         let mut headers = HeaderMap::new();

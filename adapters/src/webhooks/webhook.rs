@@ -19,7 +19,7 @@ use crate::retry_statuses;
 use crate::settings::value_type::{MapFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{Credential, InvalidField};
-use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
 use crate::trace_forwarding;
 use crate::webhooks::GONE;
 use crate::webhooks::headers::{self, HeaderVisibility};
@@ -39,7 +39,7 @@ pub(super) static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "url",
             form: ValueType::Url,
-            presence: FieldPresence::Required,
+            presence: FieldRequirement::Required,
             docs: "The URL to which events are sent. Its host must have a public IP address, unless the operator of \
                  this service allows other addresses.",
             example: "https://example.com/hooks/pushrail",
@@ -47,7 +47,7 @@ pub(super) static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "method",
             form: ValueType::Choice(&["POST", "PUT", "PATCH"]),
-            presence: FieldPresence::Default("POST"),
+            presence: FieldRequirement::Default("POST"),
             docs: "The HTTP method of the requests.",
             example: "PUT",
         },
@@ -57,7 +57,7 @@ pub(super) static SPEC: AdapterSpec = AdapterSpec {
                 description: HEADERS,
                 check: |members| headers::parse(members, HeaderVisibility::Public).map(drop),
             }),
-            presence: FieldPresence::Default("{}"),
+            presence: FieldRequirement::Default("{}"),
             docs: "Headers to send with every request. You cannot set a header that Pushrail sets itself. Put \
                  `authorization` and `cookie` in the credential.",
             example: r#"{"x-tenant":"acme"}"#,
@@ -68,7 +68,7 @@ pub(super) static SPEC: AdapterSpec = AdapterSpec {
                 description: "an object that maps up to 32 header names to attribute names",
                 check: |members| headers::parse(members, HeaderVisibility::Public).map(drop),
             }),
-            presence: FieldPresence::Default("{}"),
+            presence: FieldRequirement::Default("{}"),
             docs: "Headers whose values come from the event's attributes. If an event lacks an attribute, its header \
                  is omitted. Spaces, double quotes, percent signs and non-ASCII characters in the values are \
                  percent-encoded.",
@@ -102,7 +102,7 @@ pub(super) static SPEC: AdapterSpec = AdapterSpec {
         FieldSpec {
             name: "secret",
             form: ValueType::Secret(SigningSecret::FORM),
-            presence: FieldPresence::Generated,
+            presence: FieldRequirement::Generated,
             docs: "The signing secret, which the receiver uses to verify requests. During a rotation, requests are \
                  signed with both the old and the new secret. To reuse a secret from another webhook sender, enter \
                  it unchanged if it is from Svix, or prefix it with `plain:` if it is a plain string.",
@@ -114,7 +114,7 @@ pub(super) static SPEC: AdapterSpec = AdapterSpec {
                 description: HEADERS,
                 check: |members| headers::parse(members, HeaderVisibility::Secret).map(drop),
             }),
-            presence: FieldPresence::Default("{}"),
+            presence: FieldRequirement::Default("{}"),
             docs: "Secret headers for every request. They override headers of the same name in the settings.",
             example: r#"{"authorization":"Bearer 3f0a"}"#,
         },
@@ -148,7 +148,7 @@ impl Adapter for Webhook {
                 signer,
                 client: OAuthClient::from_config(config, net)?,
             },
-            connections: net.new_http_connections(),
+            connections: net.new_http_connection_pool(),
         }))
     }
 
@@ -168,7 +168,7 @@ impl Adapter for Webhook {
     }
 
     fn field_requiring_format_3(&self, config: &ValidatedConfig) -> Option<&'static str> {
-        signatures::has_id_or_timestamp(config).then_some("settings.signature_headers")
+        signatures::uses_id_or_timestamp_placeholder(config).then_some("settings.signature_headers")
     }
 }
 
@@ -231,7 +231,7 @@ impl HttpDestination for WebhookClient {
     fn invalidate_token(&self, rejected: &HttpRequest) -> bool {
         self.client
             .as_ref()
-            .is_some_and(|client| client.invalidate(rejected))
+            .is_some_and(|client| client.invalidate_rejected_token(rejected))
     }
 }
 

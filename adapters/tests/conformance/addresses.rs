@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use pushrail_adapters::net::{NameSource, OutboundNetwork};
+use pushrail_adapters::net::{DnsSource, OutboundNetwork};
 use pushrail_adapters::registry;
 use pushrail_model::outcome::Outcome;
 use serde_json::json;
@@ -25,7 +25,7 @@ async fn network_with_silent_first_address(
 ) -> (TcpListener, OutboundNetwork) {
     let net = test_network_with(|config| {
         let addresses = vec![SILENT.into(), Ipv4Addr::LOCALHOST.into()];
-        config.names = NameSource::Static([("hooks.example".to_owned(), addresses)].into());
+        config.names = DnsSource::Static([("hooks.example".to_owned(), addresses)].into());
         config.extra_roots = vec![CERTIFICATE.to_vec()];
         config.total_timeout = total_timeout;
         config.connect_timeout = config.connect_timeout.min(total_timeout);
@@ -49,7 +49,8 @@ async fn non_http_tls_fails_over_in_first_attempt() {
     let port = listener.local_addr().unwrap().port();
     let (_silent, net) = network_with_silent_first_address(port, Duration::from_secs(10)).await;
     let settings = json!({ "brokers": format!("hooks.example:{port}"), "topic": "events" });
-    let link = registry::open(&destination("kafka", &settings.to_string(), "{}"), &net).unwrap();
+    let link =
+        registry::open_destination_client(&destination("kafka", &settings.to_string(), "{}"), &net).unwrap();
     let handshake = async { acceptor(&[]).accept(listener.accept().await.unwrap().0).await };
 
     tokio::select! {
@@ -89,7 +90,9 @@ async fn non_http_fails_over_to_second_address() {
             _ => json!({ "url": format!("{kind}://{host}/shop"), "table": "events" }),
         };
         let credential = json!({ "user": "ann", "password": "secret" }).to_string();
-        let link = registry::open(&destination(kind, &settings.to_string(), &credential), &net).unwrap();
+        let link =
+            registry::open_destination_client(&destination(kind, &settings.to_string(), &credential), &net)
+                .unwrap();
         let retries = async {
             for _ in 0..30 {
                 send_sample_event(&*link).await;

@@ -80,7 +80,8 @@ fn open_webhook(
         "client_key": identity.map(|client| client.signing_key.serialize_pem()),
     });
     let settings = json!({ "url": url }).to_string();
-    registry::open(&destination("webhook", &settings, &credential.to_string()), net).unwrap()
+    registry::open_destination_client(&destination("webhook", &settings, &credential.to_string()), net)
+        .unwrap()
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use http::Response;
-use pushrail_adapters::net::{NameSource, OutboundNetwork};
+use pushrail_adapters::net::{DnsSource, OutboundNetwork};
 use pushrail_model::outcome::Outcome;
 use tokio::io::AsyncWriteExt;
 use tokio::sync::Notify;
@@ -117,7 +117,7 @@ async fn tcp_keepalive_starts_within_30_seconds() {
 async fn full_pool_uses_unpooled_connections() {
     let config = config_with(|config| {
         let known = [("hooks.example".to_owned(), vec![[127, 0, 0, 1].into()])];
-        config.names = NameSource::Static(known.into());
+        config.names = DnsSource::Static(known.into());
         config.extra_roots = vec![CERTIFICATE.to_vec()];
     });
     let net = OutboundNetwork::with_pool_limit(2, config).unwrap();

@@ -7,8 +7,10 @@ use std::fmt::Write;
 
 use pushrail_adapters::adapter::{SendFault, SendResult};
 use pushrail_adapters::registry;
-use pushrail_adapters::rules::{BASE, Condition, OutcomeRule, RuleEffect, cause_name, classify};
-use pushrail_adapters::spec::{AdapterSpec, FieldPresence, FieldSpec};
+use pushrail_adapters::rules::{
+    BASE, OutcomeRule, RuleCondition, RuleEffect, cause_name, classify_send_result,
+};
+use pushrail_adapters::spec::{AdapterSpec, FieldRequirement, FieldSpec};
 use pushrail_model::outcome::{Failure, FailureClass, Outcome};
 
 use crate::assert_golden;
@@ -106,7 +108,7 @@ fn types_with_field(field: &FieldSpec) -> Vec<&'static str> {
 
 /// Whether the shared page describes this field. Fields that most destinations need stay on the type's page.
 fn is_shared_field(field: &FieldSpec) -> bool {
-    matches!(field.presence, FieldPresence::Default(_))
+    matches!(field.presence, FieldRequirement::Default(_))
         && !["password", "secret_access_key"].contains(&field.name)
         && types_with_field(field).len() > 1
 }
@@ -116,7 +118,7 @@ fn is_shared_code(rule: &OutcomeRule) -> bool {
     let has_rule = |spec: &&AdapterSpec| {
         own_rules(spec).any(|other| other.condition == rule.condition && same_outcome(other, rule))
     };
-    matches!(rule.condition, Condition::Code(_)) && specs().filter(has_rule).count() > 2
+    matches!(rule.condition, RuleCondition::Code(_)) && specs().filter(has_rule).count() > 2
 }
 
 fn same_outcome(a: &OutcomeRule, b: &OutcomeRule) -> bool {
@@ -155,14 +157,14 @@ fn field_section(title: &str, fields: &[FieldSpec]) -> String {
     for field in fields {
         let FieldSpec { name, form, docs, .. } = field;
         let default = match field.presence {
-            FieldPresence::Required => "required".to_owned(),
-            FieldPresence::Generated => "generated".to_owned(),
-            FieldPresence::Default("") => "optional".to_owned(),
-            FieldPresence::Default(value) => format!("`{value}`"),
+            FieldRequirement::Required => "required".to_owned(),
+            FieldRequirement::Generated => "generated".to_owned(),
+            FieldRequirement::Default("") => "optional".to_owned(),
+            FieldRequirement::Default(value) => format!("`{value}`"),
         };
         if !is_shared_field(field) {
             writeln!(rows, "| `{name}` | {form} | {default} | {docs} |").unwrap();
-        } else if matches!(field.presence, FieldPresence::Default("" | "{}")) {
+        } else if matches!(field.presence, FieldRequirement::Default("" | "{}")) {
             shared.push(format!("`{name}`"));
         } else {
             shared.push(format!("`{name}` (default {default})"));
@@ -223,7 +225,7 @@ fn render_rule_table<'a>(rules: impl Iterator<Item = &'a OutcomeRule>) -> String
     for group in rules.chunk_by(|a, b| {
         matches!(
             (a.condition, b.condition),
-            (Condition::Code(_), Condition::Code(_))
+            (RuleCondition::Code(_), RuleCondition::Code(_))
         ) && same_outcome(a, b)
     }) {
         let rule = group[0];
@@ -256,7 +258,7 @@ fn render_classifications(spec: &AdapterSpec) -> String {
     for status in 100..=999 {
         let mut reply = SendResult::default();
         reply.observed.status = Some(status);
-        let meaning = describe_outcome(&classify(spec, &reply));
+        let meaning = describe_outcome(&classify_send_result(spec, &reply));
         match lines.last_mut() {
             Some((_, last, same)) if *same == meaning => *last = status,
             Some(_) | None => lines.push((status, status, meaning)),
@@ -280,7 +282,10 @@ fn render_classifications(spec: &AdapterSpec) -> String {
         SendFault::NoToken,
         SendFault::Panicked,
     ] {
-        let meaning = describe_outcome(&classify(spec, &SendResult::from_fault(fault.clone(), "")));
+        let meaning = describe_outcome(&classify_send_result(
+            spec,
+            &SendResult::from_fault(fault.clone(), ""),
+        ));
         writeln!(out, "{fault:?}: {meaning}").unwrap();
     }
     out

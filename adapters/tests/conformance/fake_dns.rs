@@ -4,11 +4,11 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use pushrail_adapters::net::{AddressSource, NameSource};
+use pushrail_adapters::net::{AddressSource, DnsSource};
 
 /// Resolves every host name by calling `lookup`.
-pub(crate) fn resolve_with(lookup: impl Fn(&str) -> Vec<IpAddr> + Send + Sync + 'static) -> NameSource {
-    NameSource::Custom(Arc::new(FakeDns(lookup)))
+pub(crate) fn resolve_with(lookup: impl Fn(&str) -> Vec<IpAddr> + Send + Sync + 'static) -> DnsSource {
+    DnsSource::Custom(Arc::new(FakeDns(lookup)))
 }
 
 struct FakeDns<F>(F);

@@ -8,7 +8,7 @@ use futures::future::join_all;
 use pushrail_adapters::adapter::{DestinationClient, SendFault, SendResult};
 use pushrail_adapters::identity::TenantTokenIssuer;
 use pushrail_adapters::net::proxy::EgressProxy;
-use pushrail_adapters::net::{NameSource, OutboundNetwork};
+use pushrail_adapters::net::{DnsSource, OutboundNetwork};
 use pushrail_adapters::{registry, rules};
 use pushrail_model::outcome::FailureClass::{Permanent, Transient};
 use pushrail_model::outcome::Outcome;
@@ -225,7 +225,8 @@ async fn sends_nothing_without_issuer() {
     for kind in ["gcs", "bigquery", "azure_blob"] {
         let receiver = MockReceiver::start_with_status(200, "").await;
         let settings = keyless_settings(kind, &json!({ "endpoint": receiver.url() }));
-        let link = registry::open(&destination(kind, &settings, "{}"), &test_network()).unwrap();
+        let link =
+            registry::open_destination_client(&destination(kind, &settings, "{}"), &test_network()).unwrap();
 
         let reply = send_sample_event(&*link).await;
 
@@ -265,7 +266,9 @@ fn rejects_unsafe_or_incomplete_settings() {
     ] {
         let spec = destination(kind, &keyless_settings(kind, &json!({ name: value })), "{}");
 
-        let invalid = registry::open(&spec, &test_network()).err().unwrap();
+        let invalid = registry::open_destination_client(&spec, &test_network())
+            .err()
+            .unwrap();
 
         assert_eq!(invalid[0].field, format!("settings.{name}"), "{value}");
     }
@@ -281,7 +284,7 @@ fn requires_credential_without_federation() {
             "credential.connection_string",
         ),
     ] {
-        let invalid = registry::open(&destination(kind, settings, "{}"), &test_network())
+        let invalid = registry::open_destination_client(&destination(kind, settings, "{}"), &test_network())
             .err()
             .unwrap();
 
@@ -302,8 +305,12 @@ fn federation_needs_format_3_and_issuer() {
     ] {
         let spec = destination(kind, &keyless_settings(kind, &json!({})), credential);
 
-        assert!(registry::format_3_field(&spec).is_some(), "{kind}");
-        assert_eq!(registry::identity_field(&spec).is_some(), needs_issuer, "{kind}");
+        assert!(registry::field_requiring_format_3(&spec).is_some(), "{kind}");
+        assert_eq!(
+            registry::field_requiring_issuer(&spec).is_some(),
+            needs_issuer,
+            "{kind}"
+        );
     }
 }
 
@@ -325,11 +332,11 @@ fn keyless_settings(kind: &str, changes: &Value) -> String {
 
 fn open_client(kind: &str, changes: &Value, net: &OutboundNetwork) -> Arc<dyn DestinationClient> {
     let spec = destination(kind, &keyless_settings(kind, changes), "{}");
-    registry::open(&spec, &net.with_identity(Arc::new(AudienceEchoIssuer))).unwrap()
+    registry::open_destination_client(&spec, &net.with_token_issuer(Arc::new(AudienceEchoIssuer))).unwrap()
 }
 
 fn classify_result(kind: &str, reply: &SendResult) -> Outcome {
-    rules::classify(registry::find_adapter(kind).unwrap().spec(), reply)
+    rules::classify_send_result(registry::find_adapter(kind).unwrap().spec(), reply)
 }
 
 fn is_token_request(seen: &RecordedRequest) -> bool {
@@ -362,7 +369,7 @@ async fn network_with_mock_proxy(hosts: &[&str]) -> (OutboundNetwork, Arc<Mutex<
         let known = hosts
             .into_iter()
             .map(|host| (host, vec![Ipv4Addr::LOCALHOST.into()]));
-        config.names = NameSource::Static(known.collect());
+        config.names = DnsSource::Static(known.collect());
         config.extra_roots = vec![pair.cert.der().to_vec()];
         config.proxy = EgressProxy::parse(&format!("http://{}", listener.local_addr().unwrap()));
     });

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use pushrail_adapters::net::proxy::EgressProxy;
-use pushrail_adapters::net::{NameSource, OutboundNetwork};
+use pushrail_adapters::net::{DnsSource, OutboundNetwork};
 use pushrail_adapters::registry;
 use ring::rsa::KeyPair;
 use ring::signature::{KeyPair as _, RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
@@ -35,7 +35,8 @@ async fn exchanges_signed_jwt_and_renews_on_expiry() {
         let net = network_with_mock_google(lifetime_secs, Arc::clone(&seen)).await;
         let key = json!({ "client_email": EMAIL, "private_key": KEY, "private_key_id": "4f0c" });
         let settings = r#"{"bucket":"acme-events","objects":"event"}"#;
-        let link = registry::open(&destination("gcs", settings, &key.to_string()), &net).unwrap();
+        let link =
+            registry::open_destination_client(&destination("gcs", settings, &key.to_string()), &net).unwrap();
 
         for _ in 0..2 {
             let reply = send_sample_event(&*link).await;
@@ -86,7 +87,7 @@ async fn network_with_mock_google(
     test_network_with(|config| {
         let hosts = ["oauth2.googleapis.com", "storage.googleapis.com"];
         let known = hosts.map(|host| (host.to_owned(), vec![Ipv4Addr::LOCALHOST.into()]));
-        config.names = NameSource::Static(known.into());
+        config.names = DnsSource::Static(known.into());
         config.extra_roots = vec![CERTIFICATE.to_vec()];
         config.proxy = Some(proxy);
     })

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use pushrail_adapters::adapter::SendFault;
-use pushrail_adapters::net::{NameSource, OutboundNetwork};
+use pushrail_adapters::net::{DnsSource, OutboundNetwork};
 use pushrail_adapters::registry;
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use tokio::net::TcpListener;
@@ -22,7 +22,7 @@ fn public_only_network() -> OutboundNetwork {
     test_network_with(|config| {
         config.allowed_networks.clear();
         let known = [("hooks.example".to_owned(), vec![Ipv4Addr::LOCALHOST.into()])];
-        config.names = NameSource::Static(known.into());
+        config.names = DnsSource::Static(known.into());
     })
 }
 
@@ -111,7 +111,7 @@ fn rejects_url_with_disguised_host() {
         let settings = format!(r#"{{"url":"{url}"}}"#);
         let credential = format!(r#"{{"secret":"{SECRET}"}}"#);
 
-        let invalid = registry::open(
+        let invalid = registry::open_destination_client(
             &destination("webhook", &settings, &credential),
             &public_only_network(),
         )
@@ -129,7 +129,7 @@ async fn reaches_allowed_network_by_host_name() {
     let port = receiver.address.port();
     let open = test_network_with(|config| {
         let known = [("hooks.example".to_owned(), vec![Ipv4Addr::LOCALHOST.into()])];
-        config.names = NameSource::Static(known.into());
+        config.names = DnsSource::Static(known.into());
     });
 
     let reply = send_sample_event(&*open_webhook(&format!("http://hooks.example:{port}/"), &open)).await;
@@ -151,7 +151,7 @@ async fn blocked_network_overrides_allow_list() {
         let net = test_network_with(|config| {
             config.refused_networks = vec![rejected.parse().unwrap()];
             let known = [("hooks.example".to_owned(), vec![Ipv4Addr::LOCALHOST.into()])];
-            config.names = NameSource::Static(known.into());
+            config.names = DnsSource::Static(known.into());
         });
 
         let reply = send_sample_event(&*open_webhook(&format!("http://{host}:{port}/"), &net)).await;
@@ -174,7 +174,7 @@ async fn falls_back_to_ipv4_past_dead_ipv6() {
         // Nothing listens on this port over IPv6.
         let mut addresses: Vec<IpAddr> = vec![Ipv6Addr::LOCALHOST.into(); 40];
         addresses.push(Ipv4Addr::LOCALHOST.into());
-        config.names = NameSource::Static([("hooks.example".to_owned(), addresses)].into());
+        config.names = DnsSource::Static([("hooks.example".to_owned(), addresses)].into());
     });
 
     let reply = send_sample_event(&*open_webhook(&format!("http://hooks.example:{port}/"), &net)).await;

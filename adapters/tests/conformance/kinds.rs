@@ -9,9 +9,9 @@ use futures::future::BoxFuture;
 use pushrail_adapters::adapter::{Adapter, SendFault, SendResult};
 use pushrail_adapters::net::NetConfig;
 use pushrail_adapters::registry;
-use pushrail_adapters::rules::{self, Condition};
+use pushrail_adapters::rules::{self, RuleCondition};
 use pushrail_adapters::settings::InvalidField;
-use pushrail_adapters::spec::{FieldPresence, FieldSpec};
+use pushrail_adapters::spec::{FieldRequirement, FieldSpec};
 use pushrail_model::outcome::{FailureClass, Outcome};
 use serde_json::json;
 
@@ -67,7 +67,7 @@ fn unknown_kind_error_lists_known_kinds() {
     assert_eq!(kinds.len(), registry::all_adapters().len());
     assert!(registry::find_adapter("webhook").is_some());
 
-    let invalid = registry::open(&destination("webhok", "{}", "{}"), &test_network())
+    let invalid = registry::open_destination_client(&destination("webhok", "{}", "{}"), &test_network())
         .err()
         .unwrap();
 
@@ -93,14 +93,14 @@ async fn check_rule_table(adapter: &dyn Adapter) {
     // Error codes take precedence over statuses, so their rules come first. The catch-all rule must be last.
     let codes = rules
         .iter()
-        .rposition(|rule| matches!(rule.condition, Condition::Code(_)));
+        .rposition(|rule| matches!(rule.condition, RuleCondition::Code(_)));
     let others = rules
         .iter()
-        .position(|rule| !matches!(rule.condition, Condition::Code(_)));
+        .position(|rule| !matches!(rule.condition, RuleCondition::Code(_)));
     assert!(codes < others);
     let last = rules
         .iter()
-        .position(|rule| rule.condition == Condition::Otherwise);
+        .position(|rule| rule.condition == RuleCondition::Otherwise);
     assert_eq!(last, Some(rules.len() - 1));
     for (index, rule) in rules.iter().enumerate() {
         assert!(
@@ -116,7 +116,7 @@ async fn check_rule_table(adapter: &dyn Adapter) {
 }
 
 async fn check_examples(adapter: &dyn Adapter) {
-    registry::open(&example_destination(adapter), &test_network())
+    registry::open_destination_client(&example_destination(adapter), &test_network())
         .map(|_| ())
         .unwrap();
 }
@@ -124,7 +124,7 @@ async fn check_examples(adapter: &dyn Adapter) {
 async fn check_validation_errors(adapter: &dyn Adapter) {
     let spec = adapter.spec();
     let rejected = |settings: &str, credential: &str| -> Vec<InvalidField> {
-        registry::open(&destination(spec.kind, settings, credential), &test_network())
+        registry::open_destination_client(&destination(spec.kind, settings, credential), &test_network())
             .err()
             .unwrap()
     };
@@ -138,7 +138,7 @@ async fn check_validation_errors(adapter: &dyn Adapter) {
     for (section, fields) in [("settings", spec.settings), ("credential", spec.credential)] {
         for field in fields {
             let name = format!("{section}.{}", field.name);
-            let optional = matches!(field.presence, FieldPresence::Default(_));
+            let optional = matches!(field.presence, FieldRequirement::Default(_));
             assert_eq!(names(&missing, &name), !optional, "{name}");
             assert!(names(&type_errors, &name), "{name}");
         }
@@ -155,16 +155,16 @@ async fn check_validation_errors(adapter: &dyn Adapter) {
 async fn check_secrets(adapter: &dyn Adapter) {
     let spec = adapter.spec();
     let input = json_for_fields(spec.credential, "");
-    let kept = registry::fill_credential(spec.kind, input.as_bytes()).unwrap();
+    let kept = registry::add_generated_credential_fields(spec.kind, input.as_bytes()).unwrap();
     let json = |text: &[u8]| serde_json::from_slice::<serde_json::Value>(text).unwrap();
     assert_eq!(json(&kept), json(input.as_bytes()), "what the caller gave stays");
     let generated: Vec<&FieldSpec> = spec
         .credential
         .iter()
-        .filter(|field| field.presence == FieldPresence::Generated)
+        .filter(|field| field.presence == FieldRequirement::Generated)
         .collect();
-    let filled = registry::fill_credential(spec.kind, b"").unwrap();
-    let again = registry::fill_credential(spec.kind, b"").unwrap();
+    let filled = registry::add_generated_credential_fields(spec.kind, b"").unwrap();
+    let again = registry::add_generated_credential_fields(spec.kind, b"").unwrap();
     let text = String::from_utf8(filled.to_vec()).unwrap();
     assert!(generated.iter().all(|field| text.contains(field.name)));
     assert!(
@@ -178,7 +178,7 @@ async fn check_classification(adapter: &dyn Adapter) {
     if !uses_http(adapter) {
         return;
     }
-    let classify = |reply: &SendResult| match rules::classify(adapter.spec(), reply) {
+    let classify = |reply: &SendResult| match rules::classify_send_result(adapter.spec(), reply) {
         Outcome::Delivered => None,
         Outcome::Failed(failure) => Some(failure.class),
     };
@@ -272,7 +272,7 @@ pub(crate) fn open_client(
         }
         _ => json_for_fields(adapter.spec().credential, ""),
     };
-    registry::open(&destination(kind, &settings.to_string(), &credential), &net).unwrap()
+    registry::open_destination_client(&destination(kind, &settings.to_string(), &credential), &net).unwrap()
 }
 
 fn all_fields(adapter: &dyn Adapter) -> impl Iterator<Item = &'static FieldSpec> {

@@ -161,7 +161,9 @@ async fn compressed_response_is_decoded_and_redacted() {
     .await;
     let settings = format!(r#"{{"url":"{}"}}"#, receiver.url());
     let credential = format!(r#"{{"secret":"{SECRET}","headers":{{"authorization":"Bearer 3f0a9c1be7"}}}}"#);
-    let link = registry::open(&destination("webhook", &settings, &credential), &test_network()).unwrap();
+    let link =
+        registry::open_destination_client(&destination("webhook", &settings, &credential), &test_network())
+            .unwrap();
 
     let reply = send_sample_event(&*link).await;
 

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use pushrail_adapters::adapter::{DestinationClient, SendFault, SendResult};
 use pushrail_adapters::net::{NetConfig, OutboundNetwork};
 use pushrail_adapters::registry;
-use pushrail_adapters::rules::classify;
+use pushrail_adapters::rules::classify_send_result;
 use pushrail_model::outcome::{Cause, Failure, Outcome};
 use serde_json::json;
 
@@ -31,7 +31,7 @@ fn open_webhook(
     });
     let credential = json!({ "secret": SECRET, "client_id": "pushrail", "client_secret": "hunter2/" });
     let spec = destination("webhook", &settings.to_string(), &credential.to_string());
-    registry::open(&spec, net).unwrap()
+    registry::open_destination_client(&spec, net).unwrap()
 }
 
 /// Starts a provider that issues `token-1`, `token-2` and so on for the requests that `accepts` accepts.
@@ -58,7 +58,7 @@ fn received_tokens(receiver: &MockReceiver) -> Vec<String> {
 }
 
 fn failure_cause(reply: &SendResult) -> Option<Cause> {
-    match classify(registry::find_adapter("webhook").unwrap().spec(), reply) {
+    match classify_send_result(registry::find_adapter("webhook").unwrap().spec(), reply) {
         Outcome::Delivered => None,
         Outcome::Failed(Failure { cause, .. }) => Some(cause),
     }
@@ -150,7 +150,8 @@ fn token_url_requires_client_id_and_secret() {
     let settings = r#"{"url":"https://example.com","token_url":"https://login.example.com"}"#;
     let credential = format!(r#"{{"secret":"{SECRET}","client_id":"pushrail"}}"#);
 
-    let invalid = registry::open(&destination("webhook", settings, &credential), &test_network());
+    let invalid =
+        registry::open_destination_client(&destination("webhook", settings, &credential), &test_network());
 
     let fields: Vec<_> = invalid
         .err()

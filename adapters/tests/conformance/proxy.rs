@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use pushrail_adapters::adapter::SendFault;
 use pushrail_adapters::net::proxy::EgressProxy;
-use pushrail_adapters::net::{NameSource, OutboundNetwork};
+use pushrail_adapters::net::{DnsSource, OutboundNetwork};
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::TcpStream;
@@ -84,7 +84,7 @@ fn proxied_network(proxy: EgressProxy, host: &str, allowed: &str) -> OutboundNet
     test_network_with(|config| {
         config.allowed_networks = vec![allowed.parse().unwrap()];
         let known = [(host.to_owned(), vec![Ipv4Addr::LOCALHOST.into()])];
-        config.names = NameSource::Static(known.into());
+        config.names = DnsSource::Static(known.into());
         config.extra_roots = vec![CERTIFICATE.to_vec()];
         config.connect_timeout = Duration::from_secs(1);
         config.proxy = Some(proxy);
@@ -236,7 +236,7 @@ async fn hanging_tunnel_leaves_time_for_next_address() {
     let proxy = mock_proxy.proxy();
     let net = test_network_with(|config| {
         let addresses = vec![UNREACHABLE.into(), Ipv4Addr::LOCALHOST.into()];
-        config.names = NameSource::Static([("hooks.example".to_owned(), addresses)].into());
+        config.names = DnsSource::Static([("hooks.example".to_owned(), addresses)].into());
         config.connect_timeout = Duration::from_secs(2);
         config.proxy = Some(proxy);
     });

@@ -43,7 +43,9 @@ async fn send_and_render_result(
     credential: serde_json::Value,
 ) -> String {
     let spec = destination(kind, &settings.to_string(), &credential.to_string());
-    visible_text(&send_sample_event(&*registry::open(&spec, &test_network()).unwrap()).await)
+    visible_text(
+        &send_sample_event(&*registry::open_destination_client(&spec, &test_network()).unwrap()).await,
+    )
 }
 
 #[tokio::test]

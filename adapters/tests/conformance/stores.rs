@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use pushrail_adapters::adapter::SendFault;
-use pushrail_adapters::net::NameSource;
+use pushrail_adapters::net::DnsSource;
 use pushrail_adapters::registry;
 use serde_json::json;
 
@@ -42,10 +42,10 @@ async fn remembers_virtual_host_requirement() {
     .await;
     let hosts = ["store.example", "events.store.example"];
     let known = hosts.map(|host| (host.to_owned(), vec![Ipv4Addr::LOCALHOST.into()]));
-    let net = test_network_with(|config| config.names = NameSource::Static(known.into()));
+    let net = test_network_with(|config| config.names = DnsSource::Static(known.into()));
     let endpoint = format!("http://store.example:{}", receiver.address.port());
     let settings = json!({ "endpoint": endpoint, "bucket": "events", "key": "a={digest}" });
-    let link = registry::open(
+    let link = registry::open_destination_client(
         &destination("s3", &settings.to_string(), &example_credential("s3")),
         &net,
     )
@@ -71,7 +71,7 @@ async fn timed_out_overwrite_is_not_delivered() {
     .await;
     let net = test_network_with(|config| config.total_timeout = Duration::from_millis(500));
     let settings = json!({ "endpoint": receiver.url(), "bucket": "events", "objects": "event" });
-    let link = registry::open(
+    let link = registry::open_destination_client(
         &destination("s3", &settings.to_string(), &example_credential("s3")),
         &net,
     )
@@ -85,7 +85,7 @@ async fn timed_out_overwrite_is_not_delivered() {
 #[test]
 fn payload_cannot_contain_gcs_boundary() {
     let settings = r#"{"bucket":"events","objects":"event"}"#;
-    let link = registry::open(
+    let link = registry::open_destination_client(
         &destination("gcs", settings, &example_credential("gcs")),
         &test_network(),
     )
@@ -109,7 +109,7 @@ async fn upload_fault_for_response(status: u16, body: &'static str) -> Option<Se
         MockReceiver::start(move |_| ScriptedResponse::Complete(response_bytes(status, "", body.as_bytes())))
             .await;
     let settings = json!({ "endpoint": receiver.url(), "bucket": "events" });
-    let link = registry::open(
+    let link = registry::open_destination_client(
         &destination("s3", &settings.to_string(), &example_credential("s3")),
         &test_network(),
     )

@@ -286,7 +286,7 @@ pub(crate) fn destination(kind: &str, settings: &str, credential: &str) -> Desti
 pub(crate) fn open_webhook(url: &str, net: &OutboundNetwork) -> Arc<dyn DestinationClient> {
     let settings = format!(r#"{{"url":"{url}"}}"#);
     let credential = format!(r#"{{"secret":"{SECRET}"}}"#);
-    registry::open(&destination("webhook", &settings, &credential), net).unwrap()
+    registry::open_destination_client(&destination("webhook", &settings, &credential), net).unwrap()
 }
 
 pub(crate) fn sample_event(body: &'static [u8]) -> OutgoingEvent<'static> {

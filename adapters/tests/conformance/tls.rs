@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use pushrail_adapters::adapter::SendFault;
-use pushrail_adapters::net::{NameSource, OutboundNetwork};
+use pushrail_adapters::net::{DnsSource, OutboundNetwork};
 use rustls::HandshakeKind::{Full, Resumed};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::version::{TLS12, TLS13};
@@ -50,7 +50,7 @@ fn acceptor_with_versions(
 pub(crate) fn network_trusting(roots: &[&[u8]], name: &str) -> OutboundNetwork {
     test_network_with(|config| {
         let known = [(name.to_owned(), vec![Ipv4Addr::LOCALHOST.into()])];
-        config.names = NameSource::Static(known.into());
+        config.names = DnsSource::Static(known.into());
         config.extra_roots = roots.iter().map(|root| root.to_vec()).collect();
     })
 }

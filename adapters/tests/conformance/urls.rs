@@ -13,7 +13,7 @@ use crate::support::{destination, sample_event, test_network};
 /// invalid. Nothing is sent.
 fn request_url(spec: &AdapterSpec, settings: &Value, credential: &Value) -> Option<Url> {
     let destination = destination(spec.kind, &settings.to_string(), &credential.to_string());
-    let link = registry::open(&destination, &test_network()).ok()?;
+    let link = registry::open_destination_client(&destination, &test_network()).ok()?;
     Some(link.preview_request(&[sample_event(b"{}")])?.url.parse().unwrap())
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use pushrail_adapters::adapter::{SendFault, SendResult};
-use pushrail_adapters::net::NameSource;
+use pushrail_adapters::net::DnsSource;
 use pushrail_adapters::{registry, rules};
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Outcome};
 use pushrail_model::time::{Span, Timestamp};
@@ -15,7 +15,7 @@ use crate::support::{
 };
 
 pub(crate) fn classify_result(reply: &SendResult) -> Outcome {
-    rules::classify(registry::find_adapter("webhook").unwrap().spec(), reply)
+    rules::classify_send_result(registry::find_adapter("webhook").unwrap().spec(), reply)
 }
 
 pub(crate) fn expect_failure(reply: &SendResult) -> Failure {
@@ -302,7 +302,7 @@ async fn refused_connection_is_transient() {
 
 #[tokio::test]
 async fn dns_failure_is_transient() {
-    let net = test_network_with(|config| config.names = NameSource::Static(BTreeMap::new()));
+    let net = test_network_with(|config| config.names = DnsSource::Static(BTreeMap::new()));
 
     let reply = send_sample_event(&*open_webhook("http://hooks.example/x", &net)).await;
 
@@ -378,7 +378,9 @@ async fn redacts_echoed_secret_header() {
     .await;
     let settings = format!(r#"{{"url":"{}"}}"#, receiver.url());
     let credential = format!(r#"{{"secret":"{SECRET}","headers":{{"authorization":"Bearer 3f0a9c1be7"}}}}"#);
-    let link = registry::open(&destination("webhook", &settings, &credential), &test_network()).unwrap();
+    let link =
+        registry::open_destination_client(&destination("webhook", &settings, &credential), &test_network())
+            .unwrap();
 
     let reply = send_sample_event(&*link).await;
 

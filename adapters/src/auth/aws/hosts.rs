@@ -38,7 +38,7 @@ pub(super) fn is_region(name: &str) -> bool {
 ///
 /// Checking the domain is not enough, because customers' own servers, such as MinIO on EC2 or behind a load balancer,
 /// have names in the same domains.
-pub(crate) fn service_labels(host: &str) -> Option<&str> {
+pub(crate) fn s3_or_sqs_subdomain(host: &str) -> Option<&str> {
     let host = host.trim_end_matches('.');
     let mut domains = PARTITIONS
         .iter()

@@ -19,7 +19,7 @@ use crate::auth::tokens::TokenCache;
 use crate::http::endpoint;
 use crate::http::redact::SecretRedactor;
 use crate::identity::{self, TenantTokenIssuer};
-use crate::net::{HttpConnections, HttpRequest, HttpResponse, OutboundNetwork, SendError};
+use crate::net::{HttpConnectionPool, HttpRequest, HttpResponse, OutboundNetwork, SendError};
 use crate::settings::InvalidField;
 use crate::settings::values::{FieldValues, ValidatedConfig};
 
@@ -43,9 +43,9 @@ struct AssumedRole {
     arn: String,
     sts: Url,
     auth_method: RoleAuthMethod,
-    connections: HttpConnections,
+    connections: HttpConnectionPool,
     keys: TokenCache<Credentials>,
-    secrets: Mutex<RecentSecrets>,
+    secrets: Mutex<RecentStsSecrets>,
 }
 
 /// How a destination proves that it may assume a role.
@@ -63,7 +63,7 @@ enum RoleAuthMethod {
 /// The secrets of the latest exchanges with STS, newest first. A compatible service is its own STS, so it can repeat
 /// them in any response.
 #[derive(Default)]
-struct RecentSecrets {
+struct RecentStsSecrets {
     tokens: VecDeque<String>,
     keys: VecDeque<Credentials>,
     redactor: Option<Arc<SecretRedactor>>,
@@ -86,21 +86,21 @@ impl AwsSigner {
                 arn: arn.to_owned(),
                 sts,
                 auth_method,
-                connections: net.new_http_connections(),
+                connections: net.new_http_connection_pool(),
                 keys: TokenCache::default(),
                 secrets: Mutex::default(),
             }))
         };
-        let source = if aws::identity_field(config).is_some() {
+        let source = if aws::field_requiring_issuer(config).is_some() {
             check_web_identity(arn, external_id)?;
             let (sts, audience) = web_identity::sts_url_and_audience(settings, region, endpoint)?;
-            let identity = net.identity();
+            let identity = net.token_issuer();
             role(sts, RoleAuthMethod::WebIdentity { identity, audience })
         } else if arn.is_empty() {
-            KeySource::Stored(stored_keys(&config.credential, "required")?)
+            KeySource::Stored(access_key_from_credential(&config.credential, "required")?)
         } else {
             let reason = "required, unless `settings.authentication` is `web_identity`";
-            let keys = stored_keys(&config.credential, reason)?;
+            let keys = access_key_from_credential(&config.credential, reason)?;
             let external_id = external_id.to_owned();
             role(
                 sts_url(region, endpoint)?,
@@ -123,14 +123,17 @@ impl AwsSigner {
         match &self.source {
             KeySource::Stored(keys) => sign(request, keys, service, &self.region, now),
             KeySource::Role(role) => {
-                let keys = role.keys.get_or_renew(role.assume(&self.region, now)).await?;
+                let keys = role
+                    .keys
+                    .get_or_renew(role.fetch_temporary_keys(&self.region, now))
+                    .await?;
                 sign(request, &keys, service, &self.region, now)
             }
         }
     }
 
     /// Discards the role's keys that signed a rejected request, and returns whether it can be signed with new keys.
-    pub(crate) fn invalidate(&self, rejected: &HttpRequest) -> bool {
+    pub(crate) fn invalidate_rejected_keys(&self, rejected: &HttpRequest) -> bool {
         let KeySource::Role(role) = &self.source else {
             return false;
         };
@@ -153,7 +156,11 @@ impl AwsSigner {
 
 impl AssumedRole {
     /// Gets new temporary keys from STS.
-    async fn assume(&self, region: &str, now: Timestamp) -> Result<(Credentials, Duration), SendError> {
+    async fn fetch_temporary_keys(
+        &self,
+        region: &str,
+        now: Timestamp,
+    ) -> Result<(Credentials, Duration), SendError> {
         let request = self.build_sts_request(region, now)?;
         let response = self.connections.send(request, sts::RESPONSE_BYTES_MAX).await;
         let response = response.map_err(|failed| self.redact_error(failed))?;
@@ -171,8 +178,12 @@ impl AssumedRole {
     fn build_sts_request(&self, region: &str, now: Timestamp) -> Result<HttpRequest, SendError> {
         match &self.auth_method {
             RoleAuthMethod::AccessKey { keys, external_id } => {
-                let request =
-                    sts::build_request(&self.sts, "AssumeRole", &self.arn, ("ExternalId", external_id));
+                let request = sts::build_assume_role_request(
+                    &self.sts,
+                    "AssumeRole",
+                    &self.arn,
+                    ("ExternalId", external_id),
+                );
                 sign(request, keys, "sts", region, now)
             }
             RoleAuthMethod::WebIdentity { identity, audience } => {
@@ -180,7 +191,9 @@ impl AssumedRole {
                 self.record_secrets(|secrets| secrets.tokens.push_front(token.clone()));
                 let action = "AssumeRoleWithWebIdentity";
                 let extra = ("WebIdentityToken", token.as_str());
-                Ok(sts::build_request(&self.sts, action, &self.arn, extra))
+                Ok(sts::build_assume_role_request(
+                    &self.sts, action, &self.arn, extra,
+                ))
             }
         }
     }
@@ -197,7 +210,7 @@ impl AssumedRole {
         }
     }
 
-    fn record_secrets(&self, add: impl FnOnce(&mut RecentSecrets)) {
+    fn record_secrets(&self, add: impl FnOnce(&mut RecentStsSecrets)) {
         let mut secrets = self.lock_secrets();
         add(&mut secrets);
         secrets.tokens.truncate(MASKED_MAX);
@@ -212,7 +225,7 @@ impl AssumedRole {
         self.lock_secrets().redactor.clone()
     }
 
-    fn lock_secrets(&self) -> MutexGuard<'_, RecentSecrets> {
+    fn lock_secrets(&self) -> MutexGuard<'_, RecentStsSecrets> {
         self.secrets.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -230,7 +243,10 @@ fn check_web_identity(role: &str, external_id: &str) -> Result<(), Vec<InvalidFi
 }
 
 /// Returns the credential's access key, or an error for each half that is missing.
-fn stored_keys(credential: &FieldValues, reason: &str) -> Result<Credentials, Vec<InvalidField>> {
+fn access_key_from_credential(
+    credential: &FieldValues,
+    reason: &str,
+) -> Result<Credentials, Vec<InvalidField>> {
     let names = ["access_key_id", "secret_access_key"];
     let missing = names.iter().filter(|name| credential.text(name).is_empty());
     let missing = missing.map(|name| InvalidField::new(format!("credential.{name}"), reason));
@@ -253,7 +269,7 @@ fn stored_keys(credential: &FieldValues, reason: &str) -> Result<Credentials, Ve
 fn sts_url(region: &str, endpoint: Option<&Url>) -> Result<Url, Vec<InvalidField>> {
     match endpoint.filter(|endpoint| !aws::is_aws_endpoint(endpoint)) {
         Some(endpoint) => Ok(endpoint.clone()),
-        None => endpoint::parse(&format!("https://sts.{}/", aws::region_domain(region)?))
+        None => endpoint::parse_http_url(&format!("https://sts.{}/", aws::region_domain(region)?))
             .map_err(|reason| vec![InvalidField::new("settings.region", reason)]),
     }
 }

@@ -23,7 +23,12 @@ pub(super) const RESPONSE_BYTES_MAX: usize = 16 * 1024;
 
 /// Builds an unsigned request for a role's keys. `extra` is the action's own parameter, which is omitted if its value
 /// is empty.
-pub(super) fn build_request(url: &Url, action: &str, role: &str, extra: (&str, &str)) -> HttpRequest {
+pub(super) fn build_assume_role_request(
+    url: &Url,
+    action: &str,
+    role: &str,
+    extra: (&str, &str),
+) -> HttpRequest {
     let mut form = Serializer::new(String::new());
     form.append_pair("Action", action)
         .append_pair("Version", "2011-06-15")

@@ -19,7 +19,7 @@ use crate::settings::values::FieldValues;
 pub(crate) const AWS_AUDIENCE: &str = "sts.amazonaws.com";
 
 /// Returns the audience for a compatible service at `endpoint`, or `None` if the endpoint is Amazon's.
-pub(crate) fn custom_audience(endpoint: &Url) -> Option<String> {
+pub(crate) fn audience_for_non_aws_endpoint(endpoint: &Url) -> Option<String> {
     (!is_aws_endpoint(endpoint)).then(|| endpoint.origin().ascii_serialization())
 }
 
@@ -29,7 +29,7 @@ pub(super) fn sts_url_and_audience(
     region: &str,
     endpoint: Option<&Url>,
 ) -> Result<(Url, String), Vec<InvalidField>> {
-    if let Some((endpoint, audience)) = endpoint.zip(endpoint.and_then(custom_audience)) {
+    if let Some((endpoint, audience)) = endpoint.zip(endpoint.and_then(audience_for_non_aws_endpoint)) {
         return Ok((endpoint.clone(), audience));
     }
     if !hosts::is_region(region) {
@@ -42,7 +42,7 @@ pub(super) fn sts_url_and_audience(
             "must be empty if `web_identity` is used with Amazon, whose certificates are publicly trusted";
         return Err(vec![InvalidField::new("settings.ca_certificate", reason)]);
     }
-    let url = endpoint::parse(&format!("https://sts.{}/", region_domain(region)?));
+    let url = endpoint::parse_http_url(&format!("https://sts.{}/", region_domain(region)?));
     let url = url.map_err(|reason| vec![InvalidField::new("settings.region", reason)])?;
     Ok((url, AWS_AUDIENCE.to_owned()))
 }

@@ -27,7 +27,7 @@ fn parses_any_token_response_within_limits() {
         };
         match parse_access_token(&response, Timestamp(1_700_000_000_000_000)) {
             Some(granted) => assert!(oauth::bearer_header(&granted.token).is_ok()),
-            None => assert!(!tokens::is_rejection(&classify_error(&response, &[]))),
+            None => assert!(!tokens::is_permanent_rejection(&classify_error(&response, &[]))),
         }
     });
 }

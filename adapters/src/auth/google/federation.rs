@@ -18,7 +18,7 @@ use crate::net::{HttpRequest, OutboundNetwork, SendError};
 use crate::settings::InvalidField;
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::{FieldValues, ValidatedConfig};
-use crate::spec::{FieldPresence, FieldSpec, KeylessFields};
+use crate::spec::{FieldRequirement, FieldSpec, KeylessAuthFields};
 
 #[cfg(test)]
 mod fuzz;
@@ -40,7 +40,7 @@ pub(crate) const PROVIDER: FieldSpec = FieldSpec {
             text => parse_provider_name(text).map(drop),
         },
     }),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The workload identity provider that trusts this service's issuer. If set, the destination needs no \
            credential, and does not use a stored key.",
     example: "projects/123456789012/locations/global/workloadIdentityPools/events/providers/events",
@@ -52,13 +52,13 @@ pub(crate) const SERVICE_ACCOUNT: FieldSpec = FieldSpec {
         description: "an email address of up to 256 characters that ends with `.gserviceaccount.com`",
         check: check_service_account,
     }),
-    presence: FieldPresence::Default(""),
+    presence: FieldRequirement::Default(""),
     docs: "The service account to impersonate with `workload_identity_provider`. By default, the federated identity \
            accesses the resource directly.",
     example: "event-writer@acme-prod.iam.gserviceaccount.com",
 };
 /// The fields that depend on the cluster's issuer.
-pub(crate) const KEYLESS_FIELDS: KeylessFields = KeylessFields {
+pub(crate) const KEYLESS_FIELDS: KeylessAuthFields = KeylessAuthFields {
     settings: &[PROVIDER.name, SERVICE_ACCOUNT.name],
     stored_key: &["client_email", "private_key"],
 };
@@ -113,7 +113,7 @@ pub(crate) struct FederatedIdentity {
 }
 
 /// Returns the field that makes a destination use the cluster's issuer, if it is set.
-pub(crate) fn identity_field(config: &ValidatedConfig) -> Option<&'static str> {
+pub(crate) fn field_requiring_issuer(config: &ValidatedConfig) -> Option<&'static str> {
     (!config.settings.text(PROVIDER.name).is_empty()).then_some("settings.workload_identity_provider")
 }
 
@@ -138,7 +138,9 @@ impl FederatedIdentity {
         let provider = format!("//iam.googleapis.com/{name}");
         let origin = service.origin().ascii_serialization();
         let is_google = match settings.url("endpoint") {
-            Some(endpoint) => is_google_service(endpoint).map_err(|reason| invalid("endpoint", reason))?,
+            Some(endpoint) => {
+                is_gcs_or_bigquery_endpoint(endpoint).map_err(|reason| invalid("endpoint", reason))?
+            }
             None => true,
         };
         let (audience, sts, iam) = if is_google {
@@ -178,7 +180,7 @@ impl FederatedIdentity {
         };
         let federated = self.fetch_federated_token(IAM_SCOPE, now).await?;
         let body = json!({ "scope": [self.scope], "lifetime": format!("{}s", IMPERSONATED_TOKEN_LIFETIME.as_secs()) });
-        let mut request = bearer::post_request(url, "application/json", body.to_string());
+        let mut request = bearer::build_token_request(url, "application/json", body.to_string());
         request
             .headers
             .insert(AUTHORIZATION, oauth::bearer_header(&federated.token)?);
@@ -188,7 +190,7 @@ impl FederatedIdentity {
     }
 
     async fn fetch_federated_token(&self, scope: &str, now: Timestamp) -> Result<AccessToken, SendError> {
-        let assertion = self.bearer.issue_assertion(&self.audience)?;
+        let assertion = self.bearer.issue_identity_token(&self.audience)?;
         let pairs = [
             ("grant_type", "urn:ietf:params:oauth:grant-type:token-exchange"),
             ("audience", self.provider.as_str()),
@@ -200,7 +202,7 @@ impl FederatedIdentity {
             ("subject_token", assertion.as_str()),
             ("subject_token_type", "urn:ietf:params:oauth:token-type:jwt"),
         ];
-        let request = bearer::form_request(&self.exchange, &pairs);
+        let request = bearer::build_form_token_request(&self.exchange, &pairs);
         self.bearer.request_token(request, STS_ADVICE, now).await
     }
 }
@@ -208,7 +210,7 @@ impl FederatedIdentity {
 /// Returns whether an endpoint is the public, regional or Private Service Connect endpoint of Cloud Storage or
 /// BigQuery. Any other URL in `googleapis.com` is an error, because some of Google's APIs forward requests to their
 /// customers' programs, which must not get an access token.
-fn is_google_service(endpoint: &Url) -> Result<bool, String> {
+fn is_gcs_or_bigquery_endpoint(endpoint: &Url) -> Result<bool, String> {
     let host = endpoint.host_str().unwrap_or_default().trim_end_matches('.');
     let Some(name) = host.strip_suffix(".googleapis.com") else {
         return Ok(false);

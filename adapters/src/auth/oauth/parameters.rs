@@ -98,7 +98,7 @@ mod tests {
 
     fn form_body(parameters: &Value) -> Result<String, String> {
         let settings = json!({ "scope": "a b", "token_parameters": parameters });
-        let settings = values::validate("settings", FIELDS, settings.as_object().unwrap());
+        let settings = values::validate_fields("settings", FIELDS, settings.as_object().unwrap());
         let body = settings.and_then(|settings| build_form_body(&settings));
         body.map_err(|invalid| invalid[0].to_string())
     }

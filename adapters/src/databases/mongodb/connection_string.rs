@@ -101,7 +101,7 @@ impl MongoServerConfig {
         if database.is_empty() {
             return Err("must name a database: mongodb://host:27017/database".to_owned());
         }
-        endpoint::check_options(query)?;
+        endpoint::reject_file_options(query)?;
         let mut options = parse_options(query)?;
         let hosts: Vec<String> = hosts.split(',').map(str::to_ascii_lowercase).collect();
         check_hosts(&hosts)?;
@@ -144,7 +144,11 @@ impl MongoServerConfig {
     }
 
     /// Returns this server configuration, updated with the hosts and options from its DNS records.
-    pub(super) fn with_records(&self, service: &DnsService, records: ServiceRecords) -> Result<Self, String> {
+    pub(super) fn with_dns_records(
+        &self,
+        service: &DnsService,
+        records: ServiceRecords,
+    ) -> Result<Self, String> {
         let domain = service.domain.trim_end_matches('.');
         let parent = match domain.split_once('.') {
             Some((_, parent)) if parent.contains('.') => parent,

@@ -26,7 +26,7 @@ pub(super) fn from_event(
     let mut document = doc! {
         "_id": dispatch.event_id.as_str(),
         "type": dispatch.event_type,
-        "time": at(dispatch.time())?,
+        "time": at(dispatch.occurred_at())?,
         "accepted": at(dispatch.created)?,
         "tenant": dispatch.tenant,
         "content_type": dispatch.content_type,

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use crate::settings::InvalidField;
 use crate::settings::columns::{self, ColumnMapping, EventPart};
 use crate::settings::value_type::{MapFormat, ValueType};
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 
 /// The fields that Pushrail itself writes.
 const RESERVED: [&str; 10] = [
@@ -27,16 +27,16 @@ pub(super) const FIELD: FieldSpec = FieldSpec {
     form: ValueType::Map(MapFormat {
         description: "an object that maps each of at most 32 field names to a path in the payload, such as \
              `payload.order.total`, or to `attribute.` followed by an attribute's name",
-        check: |members| parse_setting(members).map(drop),
+        check: |members| parse_fields_setting(members).map(drop),
     }),
-    presence: FieldPresence::Default("{}"),
+    presence: FieldRequirement::Default("{}"),
     docs: "Adds top-level fields to each document. A field is null if the event lacks its value.",
     example: r#"{"order_id":"payload.order.id","total":"payload.order.total"}"#,
 };
 
 /// Reads the setting. Each part is an [`EventPart::Field`] or an [`EventPart::Attribute`].
-pub(super) fn parse_setting(members: &Map<String, Value>) -> Result<ColumnMapping, Vec<InvalidField>> {
-    let (fields, mut errors) = columns::parse_entries(members);
+pub(super) fn parse_fields_setting(members: &Map<String, Value>) -> Result<ColumnMapping, Vec<InvalidField>> {
+    let (fields, mut errors) = columns::parse_column_mapping(members);
     for (name, part) in &fields {
         let reason = if RESERVED.contains(&name.as_str()) {
             "is a field that Pushrail already writes; choose another name"

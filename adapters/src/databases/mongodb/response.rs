@@ -113,14 +113,14 @@ fn parse_write_error(error: &Document) -> EventSendResult {
             detail: format!(
                 "the server returned error {code}: {}{}",
                 message.trim_end_matches(':'),
-                invalid_fields(error).unwrap_or_default()
+                fields_violating_schema(error).unwrap_or_default()
             ),
         }
     }
 }
 
 /// Lists the top-level fields that violate the collection's `$jsonSchema`. The server's message names none of them.
-fn invalid_fields(error: &Document) -> Option<String> {
+fn fields_violating_schema(error: &Document) -> Option<String> {
     fn array_field<'a>(document: &'a Document, key: &str) -> &'a [Bson] {
         document.get_array(key).map(Vec::as_slice).unwrap_or_default()
     }

@@ -6,7 +6,9 @@ use mongodb::error::{
 };
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, permanent_rule, rule, throttle_rule};
+use crate::rules::{
+    OutcomeClass, OutcomeRule, RuleCondition, permanent_rule, rule_without_effect, throttle_rule,
+};
 
 pub(super) const NOT_AUTHENTICATED: &str = "18";
 /// The code for an insert that the primary has stored, but that a majority of the replica set may not have.
@@ -28,7 +30,7 @@ const INVALID: &str = "the document has a value or a key that the server does no
 const NOT_INDEXABLE: &str = "an index of the collection cannot hold one of the document's values";
 
 const fn transient_rule(code: &'static str, cause: Cause, reason: &'static str) -> OutcomeRule {
-    rule(Condition::Code(code), OutcomeClass::Transient(cause), reason)
+    rule_without_effect(RuleCondition::Code(code), OutcomeClass::Transient(cause), reason)
 }
 
 #[rustfmt::skip]
@@ -97,5 +99,5 @@ pub(super) const RULES: &[OutcomeRule] = &[
     permanent_rule("201", Cause::TooLarge, "the document would create too many entries in an index"),
     permanent_rule("388", Cause::TooLarge, "the document and its index entries do not fit in the server's cache"),
     permanent_rule("10334", Cause::TooLarge, "the document exceeds MongoDB's size limit"),
-    rule(Condition::Done, OutcomeClass::Delivered, "the collection contains a document with the event's id or, for an upsert, with a later event for its key"),
+    rule_without_effect(RuleCondition::Done, OutcomeClass::Delivered, "the collection contains a document with the event's id or, for an upsert, with a later event for its key"),
 ];

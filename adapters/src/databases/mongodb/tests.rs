@@ -14,7 +14,7 @@ fn open_client(url: &str) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField
         credential: bytes::Bytes::from_static(br#"{"user":"pushrail","password":"p@ss/word"}"#),
         ..pushrail_model::destination::DestinationSpec::default()
     };
-    registry::open(
+    registry::open_destination_client(
         &spec,
         &OutboundNetwork::new(crate::net::NetConfig::default()).unwrap(),
     )
@@ -155,7 +155,7 @@ fn dns_records_limit_hosts_and_options() {
             servers: owned(servers),
             texts: owned(texts),
         };
-        let resolved = server.with_records(server.service.as_ref().unwrap(), records);
+        let resolved = server.with_dns_records(server.service.as_ref().unwrap(), records);
         resolved.map(|resolved| resolved.to_driver_uri("me", "secret"))
     };
     let good = ["a.example.com:1", "b.example.com:2"];
@@ -178,7 +178,7 @@ fn only_listed_codes_are_permanent() {
 
     let is_transient = |code: &str| {
         let reply = SendResult::from_fault(SendFault::EventCode(code.to_owned()), "");
-        let outcome = crate::rules::classify(&SPEC, &reply);
+        let outcome = crate::rules::classify_send_result(&SPEC, &reply);
         matches!(outcome, Outcome::Failed(failure) if failure.class == FailureClass::Transient)
     };
 
@@ -226,7 +226,7 @@ fn fuzz_driver_gets_only_allowed_options() {
                     servers: parts.next().into_iter().collect(),
                     texts: parts.next().into_iter().collect(),
                 };
-                server = server.with_records(&service, records).unwrap_or(server);
+                server = server.with_dns_records(&service, records).unwrap_or(server);
             }
             let Ok(parsed) = ConnectionString::parse(server.to_driver_uri("me", "secret")) else {
                 return;

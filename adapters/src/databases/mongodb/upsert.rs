@@ -27,7 +27,7 @@ impl CollectionClient {
         batch: &[OutgoingEvent<'_>],
     ) -> Result<Vec<EventSendResult>, SendError> {
         let name = template::expand_table_name(&self.name, batch);
-        let collation = self.key_collation(&name, key).await?;
+        let collation = self.query_key_index_collation(&name, key).await?;
         let (updates, keys) = self.build_updates(key, batch, &collation)?;
         if batch.iter().any(OutgoingEvent::is_test) {
             // `explain` checks the command and the privileges, but writes nothing.
@@ -37,7 +37,7 @@ impl CollectionClient {
             };
             return self.run_command(explain).await.map(|_| Vec::new());
         }
-        let command = self.update_command(&name, updates);
+        let command = self.build_update_command(&name, updates);
         let mut response = self.run_command(command.clone()).await?;
         let mut events = response::parse_event_results(&response, batch.len())?;
         // If two batches insert the same new key at once, one of them can fail. The document exists now, so the same
@@ -50,13 +50,18 @@ impl CollectionClient {
         // The lookup only adds a detail to the attempts, so its failure is ignored.
         if has_unchanged_document(&response)
             && let Some(ids) = self
-                .find_stored_event_ids(&name, lookup_filter(key, batch, &keys), collation, batch.len())
+                .find_stored_event_ids(
+                    &name,
+                    stored_events_filter(key, batch, &keys),
+                    collation,
+                    batch.len(),
+                )
                 .await
         {
             events.resize(batch.len(), EventSendResult::default());
             for (event, dispatch) in events.iter_mut().zip(batch) {
                 if event.fault.is_none() {
-                    *event = upsert::accepted_result(ids.contains(&dispatch.event_id));
+                    *event = upsert::stored_or_superseded_result(ids.contains(&dispatch.event_id));
                 }
             }
         }
@@ -70,18 +75,18 @@ impl CollectionClient {
         batch: &[OutgoingEvent<'_>],
     ) -> Result<RawDocumentBuf, SendError> {
         let (updates, _) = self.build_updates(key, batch, &simple_collation())?;
-        Ok(self.update_command(&template::expand_table_name(&self.name, batch), updates))
+        Ok(self.build_update_command(&template::expand_table_name(&self.name, batch), updates))
     }
 
     /// Returns the collation of the unique index on the key. The result is never cached, because concurrent upserts
     /// would insert duplicates without an error after the index is dropped.
-    async fn key_collation(&self, name: &str, key: &UpsertKey) -> Result<Document, SendError> {
-        let command = rawdoc! { "listIndexes": name, "maxTimeMS": self.time_limit_ms() };
+    async fn query_key_index_collation(&self, name: &str, key: &UpsertKey) -> Result<Document, SendError> {
+        let command = rawdoc! { "listIndexes": name, "maxTimeMS": self.server_time_limit_ms() };
         let indexes = match self.run_command(command).await {
             Err(failed) if failed.fault == SendFault::Code(NO_COLLECTION.to_owned()) => Document::new(),
             response => response?,
         };
-        index_collation(&indexes, key).ok_or_else(|| upsert::missing_index_error(key))
+        find_unique_index_collation(&indexes, key).ok_or_else(|| upsert::missing_index_error(key))
     }
 
     /// Returns each event's update, and each event's key.
@@ -111,7 +116,7 @@ impl CollectionClient {
             }
             let update = doc! {
                 "q": filter,
-                "u": [replacement_stage(&dispatch.event_id, fields, &absent)],
+                "u": [replace_unless_newer_stage(&dispatch.event_id, fields, &absent)],
                 "upsert": true,
                 "collation": collation.clone(),
             };
@@ -123,13 +128,13 @@ impl CollectionClient {
         Ok((updates, keys))
     }
 
-    fn update_command(&self, name: &str, updates: RawArrayBuf) -> RawDocumentBuf {
+    fn build_update_command(&self, name: &str, updates: RawArrayBuf) -> RawDocumentBuf {
         rawdoc! {
             "update": name,
             "updates": updates,
             "ordered": false,
             "writeConcern": self.write_concern(),
-            "maxTimeMS": self.time_limit_ms(),
+            "maxTimeMS": self.server_time_limit_ms(),
         }
     }
 
@@ -149,19 +154,19 @@ impl CollectionClient {
             "collation": collation,
             "batchSize": count,
             "singleBatch": true,
-            "maxTimeMS": self.time_limit_ms() / 4,
+            "maxTimeMS": self.server_time_limit_ms() / 4,
         };
         let response = self
             .run_command(RawDocumentBuf::try_from(&find).ok()?)
             .await
             .ok()?;
-        let ids = first_batch(&response).filter_map(|found| found.get_str(DOCUMENT_EVENT_ID).ok());
+        let ids = cursor_first_batch(&response).filter_map(|found| found.get_str(DOCUMENT_EVENT_ID).ok());
         Some(ids.map(str::to_owned).collect())
     }
 }
 
 /// Returns the pipeline stage that sets `fields` and removes `absent`, unless the document has a later event.
-fn replacement_stage(event_id: &str, fields: Document, absent: &[&str]) -> Document {
+fn replace_unless_newer_stage(event_id: &str, fields: Document, absent: &[&str]) -> Document {
     let path = format!("${DOCUMENT_EVENT_ID}");
     let old = doc! { "$cond": [{ "$eq": [{ "$type": path.as_str() }, "string"] }, path.as_str(), ""] };
     // Unlike `$gt`, these operators ignore the collation, which may order digits as numbers.
@@ -177,7 +182,7 @@ fn replacement_stage(event_id: &str, fields: Document, absent: &[&str]) -> Docum
 
 /// Returns the filter for the documents that hold one of these events. It includes the keys, so that it can use their
 /// index.
-fn lookup_filter(key: &UpsertKey, batch: &[OutgoingEvent<'_>], keys: &[Document]) -> Document {
+fn stored_events_filter(key: &UpsertKey, batch: &[OutgoingEvent<'_>], keys: &[Document]) -> Document {
     let ids: Vec<Bson> = batch.iter().map(|event| event.event_id.as_str().into()).collect();
     let mut filter = doc! { DOCUMENT_EVENT_ID: { "$in": ids } };
     for name in &key.columns {
@@ -198,8 +203,8 @@ fn has_unchanged_document(response: &Document) -> bool {
 }
 
 /// Finds the unique index on exactly the key's fields in a response to `listIndexes`, and returns its collation.
-fn index_collation(response: &Document, key: &UpsertKey) -> Option<Document> {
-    let index = first_batch(response).find(|index| {
+fn find_unique_index_collation(response: &Document, key: &UpsertKey) -> Option<Document> {
+    let index = cursor_first_batch(response).find(|index| {
         let is_on_key = index.get_document("key").is_ok_and(|fields| {
             fields.len() == key.columns.len() && fields.keys().all(|name| key.has_column(name))
         });
@@ -215,7 +220,7 @@ fn index_collation(response: &Document, key: &UpsertKey) -> Option<Document> {
     )
 }
 
-fn first_batch(response: &Document) -> impl Iterator<Item = &Document> {
+fn cursor_first_batch(response: &Document) -> impl Iterator<Item = &Document> {
     let cursor = response.get_document("cursor").ok();
     let documents = cursor.and_then(|cursor| cursor.get_array("firstBatch").ok());
     documents.into_iter().flatten().filter_map(Bson::as_document)
@@ -256,7 +261,11 @@ mod tests {
         ] {
             let response = doc! { "cursor": { "firstBatch": [index] } };
 
-            assert_eq!(index_collation(&response, &key), expected, "{response}");
+            assert_eq!(
+                find_unique_index_collation(&response, &key),
+                expected,
+                "{response}"
+            );
         }
     }
 }

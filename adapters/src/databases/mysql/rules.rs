@@ -4,7 +4,7 @@
 use mysql_async::ServerError;
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, rule, throttle_rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, rule_without_effect, throttle_rule};
 
 pub(super) const DUPLICATE: &str = "1062";
 pub(super) const PACKET_TOO_LARGE: &str = "1153";
@@ -26,58 +26,58 @@ pub(super) fn error_code(error: &ServerError) -> String {
     };
     let by_state = format!("SQLSTATE {}, number {number}", error.state);
     let matching_rule = RULES.iter().find(|rule| {
-        matches!(rule.condition, Condition::Code(code) if code == number)
-            || matches!(rule.condition, Condition::CodePrefix(class) if by_state.starts_with(class))
+        matches!(rule.condition, RuleCondition::Code(code) if code == number)
+            || matches!(rule.condition, RuleCondition::CodePrefix(class) if by_state.starts_with(class))
     });
     match matching_rule.map(|rule| rule.condition) {
-        Some(Condition::CodePrefix(_)) => by_state,
+        Some(RuleCondition::CodePrefix(_)) => by_state,
         _ => number,
     }
 }
 
 const fn transient_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Transient(Cause::Server),
         reason,
     )
 }
 
 const fn auth_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Permanent(Cause::Auth),
         reason,
     )
 }
 
-const fn missing_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+const fn not_found_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Permanent(Cause::Missing),
         reason,
     )
 }
 
 const fn too_large_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Permanent(Cause::TooLarge),
         reason,
     )
 }
 
 const fn rejected_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Permanent(Cause::Rejected),
         reason,
     )
 }
 
 const fn sqlstate_class_rule(prefix: &'static str, cause: Cause, reason: &'static str) -> OutcomeRule {
-    rule(
-        Condition::CodePrefix(prefix),
+    rule_without_effect(
+        RuleCondition::CodePrefix(prefix),
         OutcomeClass::Permanent(cause),
         reason,
     )
@@ -149,22 +149,22 @@ pub(super) const RULES: &[OutcomeRule] = &[
     auth_rule("1862", EXPIRED),
     auth_rule("3118", "the user's account is locked"),
     auth_rule("3159", "the server requires TLS, and `ssl-mode` is `DISABLED`"),
-    missing_rule("1049", "the database does not exist"),
-    missing_rule("1146", "the table does not exist"),
-    missing_rule("1103", "the table's name is not valid"),
-    missing_rule("1059", "the name of the table or of a column is too long"),
-    missing_rule(
+    not_found_rule("1049", "the database does not exist"),
+    not_found_rule("1146", "the table does not exist"),
+    not_found_rule("1103", "the table's name is not valid"),
+    not_found_rule("1059", "the name of the table or of a column is too long"),
+    not_found_rule(
         "1054",
         "the table lacks a column that is listed in the `columns` setting",
     ),
-    missing_rule("1110", "`columns` names a column twice"),
-    missing_rule(
+    not_found_rule("1110", "`columns` names a column twice"),
+    not_found_rule(
         "1364",
         "the table has a required column that is not listed in the `columns` setting",
     ),
-    missing_rule("1471", "the view does not allow inserts"),
-    missing_rule("1906", GENERATED),
-    missing_rule("3105", GENERATED),
+    not_found_rule("1471", "the view does not allow inserts"),
+    not_found_rule("1906", GENERATED),
+    not_found_rule("3105", GENERATED),
     too_large_rule(
         PACKET_TOO_LARGE,
         "the statement is larger than the server's `max_allowed_packet`",
@@ -199,5 +199,9 @@ pub(super) const RULES: &[OutcomeRule] = &[
     ),
     sqlstate_class_rule("SQLSTATE 28", Cause::Auth, LOGIN),
     sqlstate_class_rule("SQLSTATE 45", Cause::Rejected, "a trigger rejected a row"),
-    rule(Condition::Done, OutcomeClass::Delivered, "the rows are stored"),
+    rule_without_effect(
+        RuleCondition::Done,
+        OutcomeClass::Delivered,
+        "the rows are stored",
+    ),
 ];

@@ -117,7 +117,7 @@ impl MySqlServer {
             identity,
             has_name_mismatch: AtomicBool::new(false),
             streams,
-            relay: net.relay(),
+            relay: net.driver_relay_client(),
         })
     }
 
@@ -213,7 +213,7 @@ impl MySqlServer {
     async fn connect_with_tls(&self, tls: Option<SslOpts>, until: Instant) -> Result<Connection, SendError> {
         let endpoint = self
             .relay
-            .connect(TlsMode::Off, &self.host, self.port, until)
+            .open_forwarding_port(TlsMode::Off, &self.host, self.port, until)
             .await?;
         let address = endpoint.address();
         let remote = endpoint.remote;

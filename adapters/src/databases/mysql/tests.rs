@@ -13,7 +13,7 @@ fn open_client(url: &str) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField
         credential: bytes::Bytes::from_static(br#"{"user":"pushrail"}"#),
         ..pushrail_model::destination::DestinationSpec::default()
     };
-    registry::open(
+    registry::open_destination_client(
         &spec,
         &OutboundNetwork::new(crate::net::NetConfig::default()).unwrap(),
     )

@@ -6,7 +6,9 @@ use mysql_async::{Conn, Error, Row, Value};
 
 use crate::cells::number::NumericType;
 use crate::cells::time::{TimeFormat, TimeType};
-use crate::cells::{CellValue, ColumnKind, ColumnType, ColumnTypes, parse_enum_labels, split_type};
+use crate::cells::{
+    CellValue, ColumnKind, ColumnType, ColumnTypes, parse_enum_labels, split_type_name_and_arguments,
+};
 use crate::databases::mysql::server::column_text;
 use crate::quote::mysql_identifier as quoted;
 use crate::settings::columns::{self, ColumnMapping};
@@ -83,7 +85,7 @@ async fn query_table_definition(client: &mut Conn, table: &str) -> Result<String
 }
 
 fn parse_column_kind(declared: &str) -> ColumnKind {
-    let (type_name, arguments) = split_type(declared);
+    let (type_name, arguments) = split_type_name_and_arguments(declared);
     let first = arguments.first().copied();
     let integer = |bits| {
         if type_name.contains("unsigned") {

@@ -6,15 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use mysql_async::prelude::Queryable as _;
 use mysql_async::{Conn, Error, Row, Statement, Value};
 
-use super::{MySqlTable, OVERFLOW, WriteResult, count_existing_rows};
+use super::{MySqlTableClient, OVERFLOW, WriteResult, count_existing_rows};
 use crate::adapter::OutgoingEvent;
 use crate::databases::mysql::server::column_text;
-use crate::databases::upsert::{EVENT_ID_PREFIX, accepted_result};
+use crate::databases::upsert::{EVENT_ID_PREFIX, stored_or_superseded_result};
 use crate::quote::mysql_identifier as quoted;
 use crate::settings::columns::ColumnMapping;
 use crate::settings::upsert_key::UpsertKey;
 
-impl MySqlTable {
+impl MySqlTableClient {
     /// Executes and closes a prepared upsert, and finds out which of its events were superseded.
     pub(super) async fn upsert(
         &self,
@@ -28,7 +28,7 @@ impl MySqlTable {
         if batch.iter().any(OutgoingEvent::is_test) {
             return client.close(statement).await.map(|()| WriteResult::default());
         }
-        let keys = key_values(&self.columns, key, &parameters);
+        let keys = upsert_key_values(&self.columns, key, &parameters);
         let result = client.exec_drop(&statement, parameters).await;
         let rows = batch.len() as u64;
         let affected = client.affected_rows();
@@ -42,10 +42,10 @@ impl MySqlTable {
         if changed_all {
             return Ok(WriteResult::default());
         }
-        let events = match query_stored_event_ids(client, &self.quoted_name(batch), key, keys).await {
+        let events = match query_stored_event_ids(client, &self.quoted_table_name(batch), key, keys).await {
             Ok(ids) => batch
                 .iter()
-                .map(|event| accepted_result(ids.contains(&event.event_id)))
+                .map(|event| stored_or_superseded_result(ids.contains(&event.event_id)))
                 .collect(),
             Err(error) if error.is_fatal() => return Err(error),
             // The lookup only adds a detail to the attempts.
@@ -106,13 +106,13 @@ pub(super) async fn has_unique_index(client: &mut Conn, table: &str, key: &Upser
 }
 
 /// Returns the values of the key's columns from an insert's parameters, row by row.
-fn key_values(columns: &ColumnMapping, key: &UpsertKey, parameters: &[Value]) -> Vec<Value> {
+fn upsert_key_values(columns: &ColumnMapping, key: &UpsertKey, parameters: &[Value]) -> Vec<Value> {
     let cells = parameters.iter().zip(columns.keys().cycle());
     let cells = cells.filter(|(_, column)| key.has_column(column));
     cells.map(|(value, _)| value.clone()).collect()
 }
 
-/// Returns the event ids in the rows that have these keys. `values` is the result of [`key_values`].
+/// Returns the event ids in the rows that have these keys. `values` is the result of [`upsert_key_values`].
 async fn query_stored_event_ids(
     client: &mut Conn,
     table: &str,

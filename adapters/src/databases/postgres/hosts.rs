@@ -69,7 +69,7 @@ impl PostgresHosts {
         let (mode, tls) = match option("sslmode").as_deref() {
             None | Some("verify-full") => (SslMode::Require, streams.tls),
             Some("verify-ca") => {
-                let tls = trust::tls_config_for_any_name(streams.extra_roots)
+                let tls = trust::tls_config_with_lax_name_check(streams.extra_roots)
                     .map_err(|error| invalid(&error.to_string()))?;
                 match streams.client_certificate {
                     Some(certificate) => (SslMode::Require, certificate.add_to_tls_config(tls)),
@@ -123,7 +123,7 @@ impl PostgresHosts {
             preferred: AtomicUsize::new(0),
             config,
             tls: MakeRustlsConnect::new(tls),
-            relay: net.relay(),
+            relay: net.driver_relay_client(),
         })
     }
 
@@ -197,7 +197,10 @@ impl PostgresHosts {
 
     async fn open_stream(&self, host: usize, until: Instant) -> Result<(TcpStream, String), SendError> {
         let (name, port) = &self.addresses[host];
-        let endpoint = self.relay.connect(TlsMode::Off, name, *port, until).await?;
+        let endpoint = self
+            .relay
+            .open_forwarding_port(TlsMode::Off, name, *port, until)
+            .await?;
         let stream = TcpStream::connect(endpoint.address()).await;
         let stream = stream.map_err(loopback_error)?;
         stream.set_nodelay(true).ok();
@@ -253,7 +256,7 @@ pub(super) fn convert_driver_error(server: &str, error: &Error) -> SendError {
 /// the primary and a retry may succeed.
 fn combine_errors(mut failures: Vec<SendError>) -> SendError {
     failures.sort_by_cached_key(|SendError { fault, .. }| {
-        let outcome = crate::rules::classify(&SPEC, &SendResult::from_fault(fault.clone(), ""));
+        let outcome = crate::rules::classify_send_result(&SPEC, &SendResult::from_fault(fault.clone(), ""));
         match (fault, outcome) {
             (SendFault::Code(code), _) if rules::WRONG_PASSWORD.contains(&code.as_str()) => 0,
             (_, Outcome::Failed(failure)) if failure.class == FailureClass::Transient => 1,

@@ -4,7 +4,7 @@
 use pushrail_model::outcome::Cause;
 use tokio_postgres::error::DbError;
 
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, RuleEffect, rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, RuleEffect, rule_without_effect};
 
 pub(super) const READ_ONLY: &str = "25006";
 pub(super) const WRONG_PASSWORD: [&str; 2] = ["28P01", POOLER_LOGIN];
@@ -46,15 +46,15 @@ pub(super) fn code_for_sqlstate<'a>(state: &'a str, message: &str) -> &'a str {
     known.map_or(state, |(_, code)| code)
 }
 
-const fn transient_rule(on: Condition, reason: &'static str) -> OutcomeRule {
-    rule(on, OutcomeClass::Transient(Cause::Server), reason)
+const fn transient_rule(on: RuleCondition, reason: &'static str) -> OutcomeRule {
+    rule_without_effect(on, OutcomeClass::Transient(Cause::Server), reason)
 }
 
-const fn permanent_rule(on: Condition, cause: Cause, reason: &'static str) -> OutcomeRule {
-    rule(on, OutcomeClass::Permanent(cause), reason)
+const fn permanent_rule(on: RuleCondition, cause: Cause, reason: &'static str) -> OutcomeRule {
+    rule_without_effect(on, OutcomeClass::Permanent(cause), reason)
 }
 
-const fn throttle_rule(on: Condition, reason: &'static str) -> OutcomeRule {
+const fn throttle_rule(on: RuleCondition, reason: &'static str) -> OutcomeRule {
     OutcomeRule {
         condition: on,
         class: OutcomeClass::Transient(Cause::Throttle),
@@ -65,136 +65,140 @@ const fn throttle_rule(on: Condition, reason: &'static str) -> OutcomeRule {
 
 pub(super) const RULES: &[OutcomeRule] = &[
     transient_rule(
-        Condition::Code(READ_ONLY),
+        RuleCondition::Code(READ_ONLY),
         "the server is read-only, probably during a failover",
     ),
-    transient_rule(Condition::Code("55P03"), "the table is locked"),
-    rule(
-        Condition::Code("57014"),
+    transient_rule(RuleCondition::Code("55P03"), "the table is locked"),
+    rule_without_effect(
+        RuleCondition::Code("57014"),
         OutcomeClass::Transient(Cause::Timeout),
         "the statement was cancelled or exceeded the server's time limit",
     ),
     permanent_rule(
-        Condition::Code("22001"),
+        RuleCondition::Code("22001"),
         Cause::TooLarge,
         "a value is too long for its column",
     ),
     permanent_rule(
-        Condition::Code("42P01"),
+        RuleCondition::Code("42P01"),
         Cause::Missing,
         "the table does not exist",
     ),
     permanent_rule(
-        Condition::Code("42703"),
+        RuleCondition::Code("42703"),
         Cause::Missing,
         "the table lacks a column that is listed in the `columns` setting",
     ),
     permanent_rule(
-        Condition::Code("42P10"),
+        RuleCondition::Code("42P10"),
         Cause::Missing,
         "the table has no primary key or unique index on the column that stores the event's id or, for an upsert, \
          on exactly the columns in `upsert_key`",
     ),
     permanent_rule(
-        Condition::Code("42501"),
+        RuleCondition::Code("42501"),
         Cause::Auth,
         "the user does not have permission to insert into the table, or to read the column that stores the \
          event's id; an upsert needs `SELECT`, `INSERT` and `UPDATE` on the table",
     ),
     permanent_rule(
-        Condition::Code("3D000"),
+        RuleCondition::Code("3D000"),
         Cause::Missing,
         "the database does not exist",
     ),
     permanent_rule(
-        Condition::Code("3F000"),
+        RuleCondition::Code("3F000"),
         Cause::Missing,
         "the schema does not exist",
     ),
     permanent_rule(
-        Condition::Code(POOLER_LOGIN),
+        RuleCondition::Code(POOLER_LOGIN),
         Cause::Auth,
         "the connection pooler rejected the login",
     ),
     permanent_rule(
-        Condition::Code(POOLER_DATABASE),
+        RuleCondition::Code(POOLER_DATABASE),
         Cause::Missing,
         "the connection pooler does not recognize the database name",
     ),
     throttle_rule(
-        Condition::Code(POOLER_FULL),
+        RuleCondition::Code(POOLER_FULL),
         "the connection pooler has reached its connection limit",
     ),
-    rule(
-        Condition::CodePrefix("08"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("08"),
         OutcomeClass::Transient(Cause::Network),
         "the database server or its connection pooler lost the connection",
     ),
     transient_rule(
-        Condition::CodePrefix("40"),
+        RuleCondition::CodePrefix("40"),
         "the insert conflicted with another transaction",
     ),
     throttle_rule(
-        Condition::CodePrefix("53"),
+        RuleCondition::CodePrefix("53"),
         "the server has run out of connections, memory or disk space",
     ),
     transient_rule(
-        Condition::CodePrefix("55"),
+        RuleCondition::CodePrefix("55"),
         "the database or table is not available at the moment",
     ),
     transient_rule(
-        Condition::CodePrefix("57"),
+        RuleCondition::CodePrefix("57"),
         "the server is starting or stopping, or a database administrator ended the session",
     ),
     transient_rule(
-        Condition::CodePrefix("58"),
+        RuleCondition::CodePrefix("58"),
         "the server had a system error, such as a failed write",
     ),
     permanent_rule(
-        Condition::CodePrefix("0A"),
+        RuleCondition::CodePrefix("0A"),
         Cause::Rejected,
         "the server does not support Pushrail's `INSERT` statement for this table",
     ),
     permanent_rule(
-        Condition::CodePrefix("22"),
+        RuleCondition::CodePrefix("22"),
         Cause::Rejected,
         "a value is not valid for its column",
     ),
     permanent_rule(
-        Condition::CodePrefix("23"),
+        RuleCondition::CodePrefix("23"),
         Cause::Rejected,
         "a row violates a constraint of the table, or the table has no partition for the row",
     ),
     permanent_rule(
-        Condition::CodePrefix("28"),
+        RuleCondition::CodePrefix("28"),
         Cause::Auth,
         "the server rejected the user, the password, the client certificate or the client's address",
     ),
     permanent_rule(
-        Condition::CodePrefix("42"),
+        RuleCondition::CodePrefix("42"),
         Cause::Missing,
         "the server rejected the `INSERT` statement; check that the `table` and `columns` settings match the \
          table",
     ),
     permanent_rule(
-        Condition::CodePrefix("44"),
+        RuleCondition::CodePrefix("44"),
         Cause::Rejected,
         "a row violates the view's `WITH CHECK OPTION` clause",
     ),
     permanent_rule(
-        Condition::CodePrefix("54"),
+        RuleCondition::CodePrefix("54"),
         Cause::TooLarge,
         "a row exceeds one of the server's limits",
     ),
     permanent_rule(
-        Condition::CodePrefix(ROW),
+        RuleCondition::CodePrefix(ROW),
         Cause::Rejected,
         "a row security policy rejected a row, or a trigger failed on the row",
     ),
     permanent_rule(
-        Condition::CodePrefix("P0"),
+        RuleCondition::CodePrefix("P0"),
         Cause::Rejected,
         "a trigger rejected a row",
     ),
-    rule(Condition::Done, OutcomeClass::Delivered, "the rows are stored"),
+    rule_without_effect(
+        RuleCondition::Done,
+        OutcomeClass::Delivered,
+        "the rows are stored",
+    ),
 ];

@@ -98,7 +98,7 @@ impl<'a> BatchInsert<'a> {
             row.map(|row| row.into_iter().map(CellValue::into_text).collect())
         };
         Ok(Self {
-            table: quoted_path(&template::expand_table_name(table, batch)),
+            table: quote_qualified_name(&template::expand_table_name(table, batch)),
             columns,
             types,
             key,
@@ -113,7 +113,7 @@ impl<'a> BatchInsert<'a> {
     }
 
     /// Inserts the rows, and returns what became of each.
-    pub(super) async fn run(
+    pub(super) async fn insert_rows(
         &self,
         client: &Client,
         schemas: &mut SchemaCache,
@@ -124,12 +124,12 @@ impl<'a> BatchInsert<'a> {
             Some(schema) => schema,
             None => self.query_schema(client).await?,
         };
-        let stored = match self.run_with_schema(client, &schema).await {
+        let stored = match self.insert_rows_with_schema(client, &schema).await {
             Err(error) if may_be_outdated && error.code().is_some() => {
                 match self.query_schema(client).await {
                     Ok(current) if current != schema => {
                         schema = current;
-                        self.run_with_schema(client, &schema).await?
+                        self.insert_rows_with_schema(client, &schema).await?
                     }
                     Ok(_) | Err(_) => return Err(error),
                 }
@@ -161,7 +161,7 @@ impl<'a> BatchInsert<'a> {
         encodings: HashMap<String, ParameterEncoding>,
         mut keys: Vec<(Vec<String>, bool)>,
     ) -> TableSchema {
-        let id = columns::id_column(self.columns);
+        let id = columns::event_id_column(self.columns);
         keys.retain(|(key, _)| key.iter().any(|column| Some(column.as_str()) == id));
         let has_keys = !keys.is_empty();
         // A unique key detects duplicates only if each of its columns stores a part of the event that is always set and
@@ -192,7 +192,11 @@ impl<'a> BatchInsert<'a> {
         TableSchema { encodings, dedup }
     }
 
-    async fn run_with_schema(&self, client: &Client, schema: &TableSchema) -> Result<Vec<RowOutcome>, Error> {
+    async fn insert_rows_with_schema(
+        &self,
+        client: &Client,
+        schema: &TableSchema,
+    ) -> Result<Vec<RowOutcome>, Error> {
         if self.key.is_some() {
             return self.upsert(client, schema).await;
         }
@@ -215,7 +219,7 @@ impl<'a> BatchInsert<'a> {
                     // Look up the rows that `RETURNING` omitted. Such a row either existed already, or was discarded by
                     // a trigger that returned NULL.
                     let rows = self
-                        .match_event_ids(&new)?
+                        .event_presence_in_rows(&new)?
                         .into_iter()
                         .zip(self.find_existing_events(client, schema).await?);
                     let stored = rows.map(|row| match row {
@@ -231,7 +235,7 @@ impl<'a> BatchInsert<'a> {
                 // apply.
                 (_, Err(error))
                     if error.code() == Some(&SqlState::UNIQUE_VIOLATION)
-                        && columns::id_column(self.columns).is_some() =>
+                        && columns::event_id_column(self.columns).is_some() =>
                 {
                     let found = self.find_existing_events(client, schema).await?;
                     if count(&found) >= count(&existed) {
@@ -254,21 +258,21 @@ impl<'a> BatchInsert<'a> {
 
     /// Returns for each event whether the table has a row with its id.
     async fn find_existing_events(&self, client: &Client, schema: &TableSchema) -> Result<Vec<bool>, Error> {
-        let id = columns::id_column(self.columns).unwrap_or_default();
+        let id = columns::event_id_column(self.columns).unwrap_or_default();
         let ids = self.batch.iter().map(|dispatch| SqlParameter {
             value: Some(dispatch.event_id.as_bytes()),
             encoding: schema.encoding(id),
         });
         let ids: Vec<_> = ids.collect();
-        let text = schema.text_expression(id);
+        let text = schema.column_as_text_sql(id);
         let table = &self.table;
         let list = placeholders(0, ids.len());
         let query = format!("SELECT {text} FROM {table} WHERE {} IN {list}", quoted(id));
-        self.match_event_ids(&client.query_typed(&query, &with_declared_types(&ids)).await?)
+        self.event_presence_in_rows(&client.query_typed(&query, &with_declared_types(&ids)).await?)
     }
 
     /// Returns for each event whether one of these rows has its id.
-    fn match_event_ids(&self, rows: &[Row]) -> Result<Vec<bool>, Error> {
+    fn event_presence_in_rows(&self, rows: &[Row]) -> Result<Vec<bool>, Error> {
         let ids = rows.iter().map(|row| row.try_get(0));
         let ids: HashSet<&str> = ids.collect::<Result<_, _>>()?;
         let batch = self.batch.iter();
@@ -281,18 +285,18 @@ impl<'a> BatchInsert<'a> {
         if let Some(key) = self.key {
             return self.upsert_statement(&rows.join(", "), key, schema);
         }
-        let conflict = match (&schema.dedup, columns::id_column(self.columns)) {
+        let conflict = match (&schema.dedup, columns::event_id_column(self.columns)) {
             (DedupStrategy::OnConflict(key), Some(id)) => {
                 format!(
                     " ON CONFLICT ({}) DO NOTHING RETURNING {}",
-                    quoted_list(key),
-                    schema.text_expression(id)
+                    quote_identifier_list(key),
+                    schema.column_as_text_sql(id)
                 )
             }
             _ => String::new(),
         };
         let table = &self.table;
-        let columns = quoted_list(self.columns.keys());
+        let columns = quote_identifier_list(self.columns.keys());
         format!(
             "INSERT INTO {table} ({columns}) VALUES {}{conflict}",
             rows.join(", ")
@@ -329,7 +333,7 @@ impl TableSchema {
     }
 
     /// Returns the expression that reads a column of ids as text.
-    fn text_expression(&self, column: &str) -> String {
+    fn column_as_text_sql(&self, column: &str) -> String {
         match self.encoding(column) {
             ParameterEncoding::Bytes => format!("encode({}, 'escape')", quoted(column)),
             ParameterEncoding::Literal | ParameterEncoding::Text | ParameterEncoding::Json => {
@@ -350,11 +354,11 @@ pub(super) async fn query_catalog(client: &Client, table: &str, query: &str) -> 
 }
 
 /// Quotes each part of `schema.table`.
-pub(super) fn quoted_path(name: &str) -> String {
+pub(super) fn quote_qualified_name(name: &str) -> String {
     name.split('.').map(quoted).collect::<Vec<_>>().join(".")
 }
 
-fn quoted_list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
+fn quote_identifier_list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
     let names: Vec<String> = names.into_iter().map(|name| quoted(name)).collect();
     names.join(", ")
 }

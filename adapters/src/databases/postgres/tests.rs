@@ -17,7 +17,7 @@ fn open_client(url: &str, table: &str) -> Result<Arc<dyn DestinationClient>, Vec
         concurrency: 1,
         ..pushrail_model::destination::DestinationSpec::default()
     };
-    registry::open(
+    registry::open_destination_client(
         &spec,
         &OutboundNetwork::new(crate::net::NetConfig::default()).unwrap(),
     )
@@ -123,6 +123,6 @@ fn only_host_list_needs_format_3() {
             ..Default::default()
         };
 
-        assert_eq!(registry::format_3_field(&spec), field);
+        assert_eq!(registry::field_requiring_format_3(&spec), field);
     }
 }

@@ -6,7 +6,7 @@ use super::table::query_catalog;
 use crate::adapter::SendFault;
 use crate::cells::number::NumericType;
 use crate::cells::time::{TimeFormat, TimeType};
-use crate::cells::{ColumnKind, ColumnType, ColumnTypes, split_type};
+use crate::cells::{ColumnKind, ColumnType, ColumnTypes, split_type_name_and_arguments};
 use crate::net::SendError;
 use crate::settings::columns::{self, ColumnMapping};
 
@@ -72,7 +72,7 @@ pub(super) fn rejected_field_error(columns: &ColumnMapping, error: &Error) -> Op
 }
 
 fn parse_column_kind(declared: &str) -> ColumnKind {
-    let (name, arguments) = split_type(declared);
+    let (name, arguments) = split_type_name_and_arguments(declared);
     let first = arguments.first().copied();
     match name.as_str() {
         "text" | "character varying" | "character" => {

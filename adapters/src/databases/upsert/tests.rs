@@ -32,13 +32,13 @@ impl DestinationClient for RecordingTable {
 /// Sends a batch to a table that returns `reply`. Returns the ids that the table received, and the batch's reply.
 async fn send_batch(batch: &[OutgoingEvent<'_>], reply: SendResult) -> (Vec<String>, SendResult) {
     let columns = serde_json::json!({"event_id": "id", "order": "payload.id", "shop": "tenant"});
-    let columns = columns::parse_setting(columns.as_object().unwrap()).unwrap();
+    let columns = columns::parse_columns_setting(columns.as_object().unwrap()).unwrap();
     let key = UpsertKey::parse("shop,order", &columns).unwrap().unwrap();
     let table = Arc::new(RecordingTable {
         reply,
         ..RecordingTable::default()
     });
-    let reply = wrap_client(Arc::<RecordingTable>::clone(&table), Some(&key), &columns)
+    let reply = wrap_in_upsert_client(Arc::<RecordingTable>::clone(&table), Some(&key), &columns)
         .send(batch)
         .await;
     let received = table.received.lock().unwrap().clone();
@@ -60,7 +60,7 @@ async fn writes_latest_event_per_key_in_key_order() {
     assert_eq!(received, ["evt_5", "evt_4", "evt_3"]);
     assert_eq!(
         reply.events,
-        [false, true, false, true, true].map(accepted_result)
+        [false, true, false, true, true].map(stored_or_superseded_result)
     );
 }
 
@@ -86,7 +86,7 @@ async fn event_without_key_fails_alone() {
             Some(SendFault::EventCode(NO_KEY.to_owned()))
         );
         assert!(reply.events[0].detail.contains("`order`"), "{reply:?}");
-        assert_eq!(reply.events[1], accepted_result(true));
+        assert_eq!(reply.events[1], stored_or_superseded_result(true));
     }
 }
 
@@ -128,7 +128,7 @@ async fn failed_event_does_not_supersede_others() {
 
     assert_eq!(after_whole, whole);
     assert_eq!(
-        after_by_event.for_event(0).fault,
+        after_by_event.for_event_at_index(0).fault,
         Some(SendFault::EventCode(LATER_FAILED.to_owned()))
     );
     assert_eq!(after_by_event.events[1], failed_result("121", ""));

@@ -9,9 +9,9 @@ use async_trait::async_trait;
 use pushrail_model::outcome::Cause;
 
 use super::{CERTIFICATE, is_configured};
-use crate::adapter::{DestinationClient, OutgoingEvent, SendFault, SendResult, format_detail};
+use crate::adapter::{DestinationClient, OutgoingEvent, SendFault, SendResult, format_attempt_log_detail};
 use crate::http::preview::RequestPreview;
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, rule_without_effect};
 use crate::settings::values::FieldValues;
 use crate::spec::{AdapterSpec, BatchLimits};
 
@@ -22,8 +22,8 @@ pub(crate) const CLOSED_AFTER_HANDSHAKE: &str = "closed the connection right aft
 
 /// The rule for all types that accept a client certificate. The failure is transient like other TLS failures, so that
 /// events wait while an expired certificate is replaced.
-pub(crate) const RULES: &[OutcomeRule] = &[rule(
-    Condition::Code(CODE),
+pub(crate) const RULES: &[OutcomeRule] = &[rule_without_effect(
+    RuleCondition::Code(CODE),
     OutcomeClass::Transient(Cause::Auth),
     "the server requires a client certificate, and the destination has none or one that the server rejects",
 )];
@@ -77,7 +77,7 @@ impl TlsAlertExplainer {
                 const HINT: &str = "; the server may require a client certificate";
                 // A driver process has already added the hint.
                 if !detail.contains(HINT) {
-                    *detail = format_detail(&format!("{detail}{HINT}"));
+                    *detail = format_attempt_log_detail(&format!("{detail}{HINT}"));
                 }
                 return;
             }
@@ -106,7 +106,7 @@ impl TlsAlertExplainer {
             _ => return,
         };
         *fault = Some(SendFault::Code(CODE.to_owned()));
-        *detail = format_detail(&format!("{explanation} ({detail})"));
+        *detail = format_attempt_log_detail(&format!("{explanation} ({detail})"));
     }
 }
 

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::*;
 use crate::net::{NetConfig, OutboundNetwork};
 use crate::registry;
-use crate::secret_exposure::SecretExposure;
+use crate::secret_exposure::SecretExposingChange;
 
 /// An X.509 version 1 certificate, the curve's parameters and a SEC1 key, as OpenSSL writes them.
 const COMBINED: &str = include_str!("../../../tests/keys/client.pem");
@@ -39,14 +39,16 @@ fn destination_spec(kind: &str, settings: &Value, certificate: &str, key: &str) 
     DestinationSpec {
         kind: kind.to_owned(),
         settings: settings.to_string().into(),
-        credential: registry::fill_credential(kind, credential.to_string().as_bytes()).unwrap(),
+        credential: registry::add_generated_credential_fields(kind, credential.to_string().as_bytes())
+            .unwrap(),
         ..DestinationSpec::default()
     }
 }
 
 /// Returns the validation errors of a destination, or an empty string if it is valid.
 fn validation_errors(spec: &DestinationSpec) -> String {
-    let opened = registry::open(spec, &OutboundNetwork::new(NetConfig::default()).unwrap());
+    let opened =
+        registry::open_destination_client(spec, &OutboundNetwork::new(NetConfig::default()).unwrap());
     opened
         .err()
         .iter()
@@ -189,7 +191,10 @@ fn client_certificate_needs_tls_and_format_3() {
 
         assert_eq!(validation_errors(&encrypted), "", "{kind}");
         assert!(validation_errors(&plain).contains("always uses TLS"), "{kind}");
-        assert_eq!(registry::format_3_field(&encrypted), Some(CERTIFICATE_PATH));
+        assert_eq!(
+            registry::field_requiring_format_3(&encrypted),
+            Some(CERTIFICATE_PATH)
+        );
     }
 }
 
@@ -213,7 +218,8 @@ fn private_key_is_treated_as_secret() {
         json!({ "url": "https://a.example", "token_url": "https://b.example" }),
     ] {
         let redirect =
-            SecretExposure::from_change(&before, &destination_spec("webhook", &settings, "", "")).unwrap();
+            SecretExposingChange::from_change(&before, &destination_spec("webhook", &settings, "", ""))
+                .unwrap();
 
         assert_eq!(
             redirect.exposed_secrets(&credential),

@@ -46,7 +46,7 @@ impl MockNameServers {
         }
     }
 
-    fn new_lookups(&self, slow_after: Duration) -> DnsLookups {
+    fn new_lookups(&self, slow_after: Duration) -> LimitedDnsResolver {
         let servers = self.clone();
         let resolve = move |name: &str| {
             let (state, changed) = &*servers.0;
@@ -57,12 +57,12 @@ impl MockNameServers {
             }
             Ok([Ipv4Addr::LOCALHOST.into()].into())
         };
-        DnsLookups::new(resolve, slow_after)
+        LimitedDnsResolver::new(resolve, slow_after)
     }
 }
 
 fn spawn_lookups(
-    lookups: &DnsLookups,
+    lookups: &LimitedDnsResolver,
     names: impl IntoIterator<Item = String>,
 ) -> Vec<JoinHandle<LookupResult>> {
     let look_up = |name: String| {
@@ -72,7 +72,7 @@ fn spawn_lookups(
     names.into_iter().map(look_up).collect()
 }
 
-async fn can_resolve(lookups: &DnsLookups, name: &str) -> bool {
+async fn can_resolve(lookups: &LimitedDnsResolver, name: &str) -> bool {
     let found = timeout(Duration::from_secs(5), lookups.resolve(name)).await;
     found.is_ok_and(|found| found.is_ok())
 }
@@ -81,7 +81,7 @@ const NEVER: Duration = Duration::MAX;
 
 #[tokio::test]
 async fn concurrent_lookups_share_and_clean_up() {
-    let lookups = DnsLookups::with_system_resolver();
+    let lookups = LimitedDnsResolver::with_system_resolver();
 
     let both = futures::join!(lookups.resolve("localhost"), lookups.resolve("localhost"));
 

@@ -84,7 +84,7 @@ pub(crate) struct RelayClient(pub(crate) Arc<dyn RelayService>);
 
 impl RelayClient {
     /// Opens a connection to a server. The returned port accepts one connection and forwards it there.
-    pub(crate) async fn connect(
+    pub(crate) async fn open_forwarding_port(
         &self,
         tls: TlsMode,
         host: &str,

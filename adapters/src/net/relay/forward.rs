@@ -51,7 +51,7 @@ pub(super) async fn copy_bidirectional(
             received.store(0, Ordering::Relaxed);
             true
         };
-        let copied = copy(&mut from_driver, &mut to_server, REQUEST_BUFFER_BYTES, admit).await;
+        let copied = copy_one_direction(&mut from_driver, &mut to_server, REQUEST_BUFFER_BYTES, admit).await;
         is_abandoned.store(copied.is_ok(), Ordering::Relaxed);
         to_server.shutdown().await.ok();
     });
@@ -67,7 +67,7 @@ pub(super) async fn copy_bidirectional(
             }
             fits
         };
-        let copied = copy(&mut from_server, &mut to_driver, RESPONSE_BUFFER_BYTES, admit).await;
+        let copied = copy_one_direction(&mut from_server, &mut to_driver, RESPONSE_BUFFER_BYTES, admit).await;
         // Other errors are ignored, because the driver notices and reports a broken connection itself.
         if let Some(error) = copied
             .as_ref()
@@ -88,7 +88,7 @@ pub(super) async fn copy_bidirectional(
 
 /// Copies bytes from `from` to `to`. Copying stops at the end of the input, on an error, or when `admit` rejects a
 /// chunk.
-async fn copy(
+async fn copy_one_direction(
     mut from: impl AsyncRead + Unpin,
     mut to: impl AsyncWrite + Unpin,
     buffer_bytes: usize,

@@ -23,7 +23,7 @@ impl SocksCredentials {
 }
 
 /// Returns the host and port that the client requests, or `None` if its login or its request is invalid.
-pub(super) async fn accept(
+pub(super) async fn accept_connect_request(
     client: &mut impl AsyncStream,
     login: &SocksCredentials,
 ) -> io::Result<Option<(String, u16)>> {
@@ -78,7 +78,11 @@ mod tests {
         };
         let requested = |input: &[u8]| {
             let mut client = tokio::io::join(input, tokio::io::sink());
-            accept(&mut client, &login).now_or_never().unwrap().ok().flatten()
+            accept_connect_request(&mut client, &login)
+                .now_or_never()
+                .unwrap()
+                .ok()
+                .flatten()
         };
         let targets = [&b"\x03\x02db"[..], &[1; 5], &[4; 17]];
         let samples =

@@ -7,7 +7,7 @@ use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 
 use crate::queues::kafka::wire::RequestWriter;
 use crate::settings::value_type::ValueType;
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 
 /// The header of a snappy-java stream: a magic number, the format's version, and the oldest compatible version. Kafka
 /// uses this framing instead of Snappy's own.
@@ -20,7 +20,7 @@ const ZSTD_LEVEL: i32 = 3;
 pub(super) const FIELD: FieldSpec = FieldSpec {
     name: "compression",
     form: ValueType::Choice(&["none", "gzip", "snappy", "lz4", "zstd"]),
-    presence: FieldPresence::Default("none"),
+    presence: FieldRequirement::Default("none"),
     docs: "How record batches are compressed. Consumers decompress them automatically. `zstd` requires Kafka 2.1 or \
          later.",
     example: "lz4",

@@ -86,7 +86,7 @@ impl BrokerConnection {
     }
 
     /// Returns whether the SASL session is about to expire, after which the broker would close the connection.
-    pub(super) fn is_expiring(&self) -> bool {
+    pub(super) fn is_sasl_session_expiring(&self) -> bool {
         self.usable_until.is_some_and(|until| Instant::now() >= until)
     }
 

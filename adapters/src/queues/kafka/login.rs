@@ -18,7 +18,7 @@ use crate::queues::kafka::scram::ScramClient;
 use crate::settings::InvalidField;
 use crate::settings::value_type::{MapFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
-use crate::spec::{FieldPresence, FieldSpec};
+use crate::spec::{FieldRequirement, FieldSpec};
 
 /// The value of the setting `sasl` that selects OAuth.
 pub(super) const OAUTHBEARER: &str = "oauthbearer";
@@ -37,7 +37,7 @@ pub(super) const EXTENSIONS: FieldSpec = FieldSpec {
         description: "an object of up to 16 extension names and values, each value of 1 to 1,024 ASCII characters",
         check: check_extensions,
     }),
-    presence: FieldPresence::Default("{}"),
+    presence: FieldRequirement::Default("{}"),
     docs: "The SASL extensions to send with the access token if `sasl` is `oauthbearer`. Confluent Cloud needs \
          `logicalCluster` and `identityPoolId`.",
     example: r#"{"logicalCluster":"lkc-ab123","identityPoolId":"pool-1234abc"}"#,
@@ -135,7 +135,7 @@ impl SaslLogin {
         let (Self::OAuth { client, .. }, Some(bearer)) = (self, &connection.bearer) else {
             return false;
         };
-        !client.is_current(bearer)
+        !client.is_bearer_token_current(bearer)
     }
 
     /// Discards an access token that a broker rejected, and returns whether to sign in again with a new one.

@@ -84,10 +84,10 @@ impl MetadataCache {
         until: Instant,
     ) -> Result<Arc<MetadataSnapshot>, SendError> {
         // Leave the rest of the attempt's time for sending the records.
-        let wait_until = until - pool.timeout() / 4;
+        let wait_until = until - pool.attempt_timeout() / 4;
         let is_awaited = |topic: &&str| {
             let history = self.topic_history(topic);
-            !history.was_seen && history.unknown_since.is_some() && !history.is_missing()
+            !history.was_seen && history.unknown_since.is_some() && !history.is_missing_after_grace()
         };
         loop {
             let snapshot = self.get_or_fetch(pool, topics, until).await?;
@@ -99,8 +99,8 @@ impl MetadataCache {
     }
 
     /// Returns whether a topic has been unknown for longer than its grace period.
-    pub(super) fn is_missing(&self, topic: &str) -> bool {
-        self.topic_history(topic).is_missing()
+    pub(super) fn is_topic_missing_after_grace(&self, topic: &str) -> bool {
+        self.topic_history(topic).is_missing_after_grace()
     }
 
     /// Discards the cached metadata.
@@ -155,7 +155,8 @@ impl MetadataCache {
         until: Instant,
     ) -> Result<(usize, MetadataSnapshot), SendError> {
         let count = self.bootstrap.len();
-        let head_start = HEAD_START.min(pool.timeout() / 2 / u32::try_from(count).unwrap_or(u32::MAX));
+        let head_start =
+            HEAD_START.min(pool.attempt_timeout() / 2 / u32::try_from(count).unwrap_or(u32::MAX));
         let request = |mut connection: BrokerConnection| async move {
             Ok((connection.fetch_metadata(topics).await?, connection))
         };
@@ -175,7 +176,7 @@ impl MetadataCache {
                         return Ok((index, MetadataSnapshot { brokers, topics, received }));
                     }
                     // The other brokers would only repeat the same token request.
-                    Some((_, Err(failed))) if tokens::is_rejection(&failed) => return Err(failed),
+                    Some((_, Err(failed))) if tokens::is_permanent_rejection(&failed) => return Err(failed),
                     Some((_, Err(failed))) => failures.push(failed),
                     None => break,
                 },
@@ -240,7 +241,7 @@ impl CacheState {
 }
 
 impl TopicHistory {
-    fn is_missing(self) -> bool {
+    fn is_missing_after_grace(self) -> bool {
         let grace = if self.was_seen {
             GRACE_IF_SEEN
         } else {
@@ -273,7 +274,7 @@ mod tests {
             };
             metadata.lock_state().record_snapshot(0, snapshot, &["orders"]);
         }
-        metadata.is_missing("orders")
+        metadata.is_topic_missing_after_grace("orders")
     }
 
     #[test]

@@ -7,7 +7,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::adapter::SendFault;
 use crate::net::SendError;
-use crate::net::idle::IdlePool;
+use crate::net::idle::IdleConnectionPool;
 use crate::net::stream::{StreamConnector, TlsMode};
 use crate::queues::kafka::compression::Compression;
 use crate::queues::kafka::connection::{BrokerAddress, BrokerConnection};
@@ -19,12 +19,12 @@ pub(super) struct BrokerPool {
     pub(super) login: Option<SaslLogin>,
     pub(super) compression: Compression,
     pub(super) streams: StreamConnector,
-    pub(super) idle: Arc<IdlePool<BrokerConnection>>,
+    pub(super) idle: Arc<IdleConnectionPool<BrokerConnection>>,
 }
 
 impl BrokerPool {
     /// Returns the time limit of an attempt.
-    pub(super) fn timeout(&self) -> Duration {
+    pub(super) fn attempt_timeout(&self) -> Duration {
         self.streams.total_timeout
     }
 
@@ -33,7 +33,7 @@ impl BrokerPool {
         let from = broker.map_or_else(|| "any broker".to_owned(), BrokerAddress::to_string);
         SendError {
             fault: SendFault::Timeout,
-            detail: format!("no response from {from} within {:?}", self.timeout()),
+            detail: format!("no response from {from} within {:?}", self.attempt_timeout()),
         }
     }
 
@@ -55,7 +55,7 @@ impl BrokerPool {
                     result => return result,
                 }
             }
-            request(Box::pin(self.open(broker, until)).await?).await
+            request(Box::pin(self.connect_with_token_retry(broker, until)).await?).await
         };
         let called = timeout_at(until, called).await;
         let (response, connection) = called.map_err(|_| self.timeout_error(Some(broker)))??;
@@ -71,25 +71,30 @@ impl BrokerPool {
                 .as_ref()
                 .is_some_and(|login| login.has_outdated_token(connection))
         };
-        std::iter::from_fn(take).find(|connection| !connection.is_expiring() && !is_outdated(connection))
+        std::iter::from_fn(take)
+            .find(|connection| !connection.is_sasl_session_expiring() && !is_outdated(connection))
     }
 
     /// Opens a connection. If the broker rejects the access token, tries once more with a new token.
-    async fn open(&self, broker: &BrokerAddress, until: Instant) -> Result<BrokerConnection, SendError> {
+    async fn connect_with_token_retry(
+        &self,
+        broker: &BrokerAddress,
+        until: Instant,
+    ) -> Result<BrokerConnection, SendError> {
         let Some(login) = &self.login else {
-            return self.connect(broker, None, until).await;
+            return self.connect_and_sign_in(broker, None, until).await;
         };
         let proof = login.fetch_credential(until).await?;
-        match self.connect(broker, Some(&proof), until).await {
+        match self.connect_and_sign_in(broker, Some(&proof), until).await {
             Err(failed) if login.invalidate_token(&proof, &failed) => {}
             result => return result,
         }
         let proof = login.fetch_credential(until).await?;
-        self.connect(broker, Some(&proof), until).await
+        self.connect_and_sign_in(broker, Some(&proof), until).await
     }
 
     /// Connects, agrees on the protocol's versions, and signs in.
-    async fn connect(
+    async fn connect_and_sign_in(
         &self,
         broker: &BrokerAddress,
         proof: Option<&SaslCredential<'_>>,

@@ -9,7 +9,7 @@ use futures::future::join_all;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::adapter::{EventSendResult, SendFault, SendResult, format_detail};
+use crate::adapter::{EventSendResult, SendFault, SendResult, format_attempt_log_detail};
 use crate::net::SendError;
 use crate::queues::kafka::connection::{BrokerAddress, BrokerConnection};
 use crate::queues::kafka::metadata::{MetadataCache, MetadataSnapshot};
@@ -40,7 +40,7 @@ type MessagesByPartition<'a> = BTreeMap<(&'a str, i32), Vec<&'a ProducerMessage>
 impl Producer {
     /// Sends these messages within the time limit of an attempt. If `messages` is empty, this only fetches metadata.
     pub(super) async fn send(&self, messages: &[ProducerMessage]) -> SendResult {
-        let until = Instant::now() + self.pool.timeout();
+        let until = Instant::now() + self.pool.attempt_timeout();
         let mut topics: Vec<&str> = messages.iter().map(|message| message.topic.as_str()).collect();
         topics.sort_unstable();
         topics.dedup();
@@ -62,14 +62,14 @@ impl Producer {
                         .push(message);
                 }
                 Err(code) => {
-                    replies.insert(message.index, self.record_result(code, &message.topic, 1));
+                    replies.insert(message.index, self.result_for_record(code, &message.topic, 1));
                 }
             }
         }
         let slots = &Semaphore::new(CONCURRENT_LEADERS_MAX);
         let sent = leaders.values().map(|(broker, partitions)| async move {
             let _slot = slots.acquire().await;
-            self.produce(broker, partitions, until).await
+            self.produce_to_leader(broker, partitions, until).await
         });
         replies.extend(join_all(sent).await.into_iter().flatten());
         let events: Vec<EventSendResult> = replies.into_values().collect();
@@ -82,7 +82,7 @@ impl Producer {
     }
 
     /// Sends messages to the leader of their partitions, and returns each message's result with its index in the batch.
-    async fn produce(
+    async fn produce_to_leader(
         &self,
         broker: &BrokerAddress,
         partitions: &MessagesByPartition<'_>,
@@ -94,11 +94,11 @@ impl Producer {
             let reply = match &produced {
                 Ok(codes) => {
                     let code = codes.get(partition).copied().unwrap_or(rules::UNKNOWN);
-                    self.record_result(code, partition.0, messages.len())
+                    self.result_for_record(code, partition.0, messages.len())
                 }
                 Err(failed) => EventSendResult {
                     fault: Some(failed.fault.clone()),
-                    detail: format_detail(&failed.detail),
+                    detail: format_attempt_log_detail(&failed.detail),
                 },
             };
             replies.extend(messages.iter().map(|message| (message.index, reply.clone())));
@@ -132,11 +132,11 @@ impl Producer {
 
     /// Returns the result for one record, given the error code that the broker returned for its partition. `records` is
     /// the number of records that were sent to that partition together.
-    fn record_result(&self, code: i16, topic: &str, records: usize) -> EventSendResult {
+    fn result_for_record(&self, code: i16, topic: &str, records: usize) -> EventSendResult {
         let name = rules::error_name(code);
         let fault = match code {
             0 => return EventSendResult::default(),
-            rules::NO_TOPIC if !self.metadata.is_missing(topic) => rules::NO_TOPIC_YET,
+            rules::NO_TOPIC if !self.metadata.is_topic_missing_after_grace(topic) => rules::NO_TOPIC_YET,
             _ if records > 1 && rules::can_be_caused_by_one_record(code) => rules::REJECTED_WITH_BATCH,
             _ => &name,
         };

@@ -4,7 +4,9 @@
 
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, permanent_rule, rule, throttle_rule};
+use crate::rules::{
+    OutcomeClass, OutcomeRule, RuleCondition, permanent_rule, rule_without_effect, throttle_rule,
+};
 
 /// The code for a record whose record batch the broker rejected. A different record in that batch may have been the
 /// cause.
@@ -80,22 +82,22 @@ pub(super) fn can_be_caused_by_one_record(code: i16) -> bool {
 }
 
 const fn transient_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Transient(Cause::Server),
         reason,
     )
 }
 
 pub(super) const RULES: &[OutcomeRule] = &[
-    rule(
-        Condition::Code(REJECTED_WITH_BATCH),
+    rule_without_effect(
+        RuleCondition::Code(REJECTED_WITH_BATCH),
         OutcomeClass::Transient(Cause::FailedWithBatch),
         "the broker rejected the whole batch that contained this event, possibly because of another event in \
          the batch",
     ),
-    rule(
-        Condition::Code(NO_TOPIC_YET),
+    rule_without_effect(
+        RuleCondition::Code(NO_TOPIC_YET),
         OutcomeClass::Transient(Cause::Missing),
         "the broker does not know the topic, possibly because the broker is still starting",
     ),
@@ -118,13 +120,13 @@ pub(super) const RULES: &[OutcomeRule] = &[
     // broker's state and not the request.
     transient_rule("BROKER_NOT_AVAILABLE", "the broker is unavailable"),
     transient_rule("OPERATION_NOT_ATTEMPTED", "the broker did not attempt the write"),
-    rule(
-        Condition::Code("NETWORK_EXCEPTION"),
+    rule_without_effect(
+        RuleCondition::Code("NETWORK_EXCEPTION"),
         OutcomeClass::Transient(Cause::Network),
         "the broker reported a network error inside the Kafka cluster",
     ),
-    rule(
-        Condition::Code("REQUEST_TIMED_OUT"),
+    rule_without_effect(
+        RuleCondition::Code("REQUEST_TIMED_OUT"),
         OutcomeClass::Transient(Cause::Timeout),
         "the replicas did not confirm the record in time",
     ),
@@ -205,20 +207,20 @@ pub(super) const RULES: &[OutcomeRule] = &[
         Cause::Rejected,
         "the broker or the topic does not accept this `compression`",
     ),
-    rule(
-        Condition::CodePrefix(RETRIABLE),
+    rule_without_effect(
+        RuleCondition::CodePrefix(RETRIABLE),
         OutcomeClass::Transient(Cause::Server),
         "Kafka's protocol marks this error code as retriable",
     ),
-    rule(
-        Condition::CodePrefix(NOT_RETRIABLE),
+    rule_without_effect(
+        RuleCondition::CodePrefix(NOT_RETRIABLE),
         OutcomeClass::Permanent(Cause::Rejected),
         "Kafka's protocol marks this error code as not retriable",
     ),
     // Exception: Kafka does not mark `UNKNOWN_SERVER_ERROR` as retriable. It has no rule in this table, so it is
     // retried like any unknown code.
-    rule(
-        Condition::Done,
+    rule_without_effect(
+        RuleCondition::Done,
         OutcomeClass::Delivered,
         "all in-sync replicas have the record",
     ),

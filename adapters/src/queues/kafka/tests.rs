@@ -23,7 +23,7 @@ async fn record_matches_golden_file() {
             .into(),
         ..pushrail_model::destination::DestinationSpec::default()
     };
-    let link = registry::open(
+    let link = registry::open_destination_client(
         &spec,
         &OutboundNetwork::new(crate::net::NetConfig::default()).unwrap(),
     )
@@ -85,7 +85,8 @@ fn ordered_events_batch_only_within_partition() {
             settings: format!(r#"{{"brokers":"kafka","topic":"{topic}","key":"{key}"}}"#).into(),
             ..pushrail_model::destination::DestinationSpec::default()
         };
-        let link = registry::open(&spec, &OutboundNetwork::new(NetConfig::default()).unwrap());
+        let link =
+            registry::open_destination_client(&spec, &OutboundNetwork::new(NetConfig::default()).unwrap());
         link.unwrap().batch_limits().keeps_order
     };
 
@@ -143,7 +144,8 @@ fn error_names_invalid_oauth_setting() {
             ..pushrail_model::destination::DestinationSpec::default()
         };
 
-        let invalid = registry::open(&spec, &OutboundNetwork::new(NetConfig::default()).unwrap());
+        let invalid =
+            registry::open_destination_client(&spec, &OutboundNetwork::new(NetConfig::default()).unwrap());
 
         let error = invalid.err().unwrap()[0].to_string();
         assert!(error.starts_with(expected), "{error}");
@@ -159,7 +161,7 @@ fn retriable_and_unknown_codes_are_transient() {
 
     for code in (-2..200).filter(|code| *code != 0) {
         let reply = SendResult::from_fault(SendFault::EventCode(rules::error_name(code)), "");
-        let Outcome::Failed(failure) = crate::rules::classify(&SPEC, &reply) else {
+        let Outcome::Failed(failure) = crate::rules::classify_send_result(&SPEC, &reply) else {
             panic!("{code} counts as delivered");
         };
 
@@ -226,7 +228,7 @@ async fn listener_and_client(total_timeout: Duration) -> (TcpListener, Arc<dyn D
     };
     (
         listener,
-        registry::open(&spec, &OutboundNetwork::new(config).unwrap()).unwrap(),
+        registry::open_destination_client(&spec, &OutboundNetwork::new(config).unwrap()).unwrap(),
     )
 }
 

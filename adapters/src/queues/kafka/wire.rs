@@ -75,25 +75,25 @@ impl<'a> ResponseReader<'a> {
         Ok(taken)
     }
 
-    fn read_array<const N: usize>(&mut self) -> io::Result<[u8; N]> {
+    fn read_fixed_bytes<const N: usize>(&mut self) -> io::Result<[u8; N]> {
         let bytes = self.take_bytes(N)?;
         bytes.try_into().map_err(io::Error::other)
     }
 
     pub(super) fn read_bool(&mut self) -> io::Result<bool> {
-        Ok(self.read_array::<1>()? != [0])
+        Ok(self.read_fixed_bytes::<1>()? != [0])
     }
 
     pub(super) fn read_i16(&mut self) -> io::Result<i16> {
-        Ok(i16::from_be_bytes(self.read_array()?))
+        Ok(i16::from_be_bytes(self.read_fixed_bytes()?))
     }
 
     pub(super) fn read_i32(&mut self) -> io::Result<i32> {
-        Ok(i32::from_be_bytes(self.read_array()?))
+        Ok(i32::from_be_bytes(self.read_fixed_bytes()?))
     }
 
     pub(super) fn read_i64(&mut self) -> io::Result<i64> {
-        Ok(i64::from_be_bytes(self.read_array()?))
+        Ok(i64::from_be_bytes(self.read_fixed_bytes()?))
     }
 
     /// Reads a string. Null becomes the empty string.

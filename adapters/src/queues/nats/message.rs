@@ -58,7 +58,8 @@ impl NatsMessage {
         let own = OWN_HEADERS.map(str::to_owned).into_iter();
         let own = own.zip([dispatch.event_type, content_type, dispatch.tenant]);
         let attributes = dispatch.details.attributes.iter();
-        let headers = own.chain(attributes.map(|(name, value)| (header_name(name), value.as_str())));
+        let headers =
+            own.chain(attributes.map(|(name, value)| (header_name_for_attribute(name), value.as_str())));
         Ok(Self {
             subject,
             event_id: dispatch.event_id.clone(),
@@ -103,7 +104,7 @@ impl NatsMessage {
 
 /// Returns the header name for an attribute. A reserved name gets a prefix. Names that start with `Nats-` are reserved
 /// too, because the server treats such headers as instructions, for example to delete older messages.
-fn header_name(attribute: &str) -> String {
+fn header_name_for_attribute(attribute: &str) -> String {
     let lower = attribute.to_ascii_lowercase();
     if lower.starts_with("nats-") || OWN_HEADERS.contains(&lower.as_str()) {
         format!("{RESERVED_PREFIX}{attribute}")

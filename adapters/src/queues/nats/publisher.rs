@@ -16,7 +16,7 @@ use tokio::time::timeout_at;
 use crate::adapter::{DestinationClient, EventSendResult, OutgoingEvent, SendFault, SendResult};
 use crate::http::preview::RequestPreview;
 use crate::net::SendError;
-use crate::net::idle::IdlePool;
+use crate::net::idle::IdleConnectionPool;
 use crate::net::stream::StreamConnector;
 use crate::queues::nats::login::NatsCredential;
 use crate::queues::nats::message::{MessageIdFormat, NatsMessage};
@@ -43,7 +43,7 @@ pub(super) struct JetStreamPublisher {
     pub(super) forwarding: TraceForwarding,
     pub(super) batch: BatchLimits,
     /// The idle connections, each with the index of its server.
-    pub(super) idle: Arc<IdlePool<(usize, NatsConnection)>>,
+    pub(super) idle: Arc<IdleConnectionPool<(usize, NatsConnection)>>,
     pub(super) location: StreamLocation,
 }
 
@@ -105,7 +105,7 @@ impl DestinationClient for JetStreamPublisher {
 impl JetStreamPublisher {
     fn build_message(&self, dispatch: &OutgoingEvent<'_>) -> Result<NatsMessage, SendFault> {
         let mut message = NatsMessage::new(dispatch, &self.subject, self.is_enveloped)?;
-        for (name, value) in self.forwarding.attributes(dispatch.details) {
+        for (name, value) in self.forwarding.message_trace_attributes(dispatch.details) {
             message.headers.push((name.to_owned(), value));
         }
         Ok(message)
@@ -114,7 +114,7 @@ impl JetStreamPublisher {
     async fn publish_batch(&self, messages: &[NatsMessage]) -> SendResult {
         let until = tokio::time::Instant::now() + self.streams.total_timeout;
         let mut idle = std::iter::from_fn(|| self.idle.take(|_| true));
-        if let Some(connection) = idle.find(|(server, _)| self.servers.is_current(*server)) {
+        if let Some(connection) = idle.find(|(server, _)| self.servers.is_current_server(*server)) {
             match self.publish_on_connection(connection, messages, until).await {
                 Ok(reply) => return reply,
                 // The server may have closed the idle connection, so the batch is sent again on a new one.
@@ -144,7 +144,8 @@ impl JetStreamPublisher {
         messages: &[NatsMessage],
         until: tokio::time::Instant,
     ) -> Result<SendResult, SendError> {
-        let Ok(responses) = timeout_at(until, self.store_messages(&mut connection, messages)).await else {
+        let Ok(responses) = timeout_at(until, self.publish_with_id_fallback(&mut connection, messages)).await
+        else {
             self.servers.fail_over_from(server);
             // Besides a slow server, a timeout can mean that only ordinary clients subscribe to the subject. Unlike a
             // stream, they send no acknowledgement.
@@ -165,7 +166,7 @@ impl JetStreamPublisher {
             .iter()
             .position(|response| *response == PublishResponse::Stored)
         {
-            self.locate_stream(&mut connection, &messages[stored].subject, until)
+            self.detect_remote_stream(&mut connection, &messages[stored].subject, until)
                 .await;
         }
         let reply = to_send_result(&connection.remote, responses);
@@ -175,7 +176,7 @@ impl JetStreamPublisher {
         Ok(reply)
     }
 
-    async fn store_messages(
+    async fn publish_with_id_fallback(
         &self,
         connection: &mut NatsConnection,
         messages: &[NatsMessage],
@@ -183,10 +184,10 @@ impl JetStreamPublisher {
         let mut responses = connection
             .publish(&Vec::from_iter(messages), MessageIdFormat::Event)
             .await?;
-        let duplicates = matching_indexes(&responses, 0..messages.len(), |response| {
+        let duplicates = matching_response_indexes(&responses, 0..messages.len(), |response| {
             *response == PublishResponse::Duplicate
         });
-        republish(
+        republish_with_other_id(
             connection,
             messages,
             &duplicates,
@@ -197,10 +198,10 @@ impl JetStreamPublisher {
         // The `Content` id is longer than the event's id, so it can push a message over the size limit. Resend such
         // messages with the `Short` id. Otherwise a message that fitted when it was first sent could become a dead
         // letter on a retry.
-        let too_large = matching_indexes(&responses, duplicates, |response| {
+        let too_large = matching_response_indexes(&responses, duplicates, |response| {
             response.has_code(&[TOO_LARGE, TOO_LARGE_FOR_STREAM])
         });
-        republish(
+        republish_with_other_id(
             connection,
             messages,
             &too_large,
@@ -229,8 +230,8 @@ impl JetStreamPublisher {
         connection: &mut NatsConnection,
         subject: &str,
     ) -> Result<PublishResponse, SendError> {
-        let response = connection.find_stream(subject).await?;
-        let may_be_remote = connection.may_be_leaf() || self.location.is_remote.load(Ordering::Relaxed);
+        let response = connection.query_streams_for_subject(subject).await?;
+        let may_be_remote = connection.may_be_leaf_node() || self.location.is_remote.load(Ordering::Relaxed);
         Ok(
             if may_be_remote && response.has_code(&[NO_STREAM, NO_JETSTREAM]) {
                 PublishResponse::rejection(
@@ -246,25 +247,25 @@ impl JetStreamPublisher {
 
     /// Checks, once per destination, whether the server lists the stream that has just stored a message. If not, the
     /// stream is remote. The check is needed because a server's `INFO` does not always reveal that it is a leaf node.
-    async fn locate_stream(
+    async fn detect_remote_stream(
         &self,
         connection: &mut NatsConnection,
         subject: &str,
         until: tokio::time::Instant,
     ) {
-        let is_needed = connection.has_jetstream() && !connection.may_be_leaf();
+        let is_needed = connection.has_jetstream() && !connection.may_be_leaf_node();
         if !is_needed || self.location.is_requested.swap(true, Ordering::Relaxed) {
             return;
         }
         let until = until.min(tokio::time::Instant::now() + LOCATE_TIMEOUT);
-        let found = timeout_at(until, connection.find_stream(subject)).await;
+        let found = timeout_at(until, connection.query_streams_for_subject(subject)).await;
         let is_listed = matches!(found, Ok(Ok(response)) if response.has_code(&[STREAM_UNAVAILABLE]));
         self.location.is_remote.store(!is_listed, Ordering::Relaxed);
     }
 }
 
 /// Returns the indexes whose response matches.
-fn matching_indexes(
+fn matching_response_indexes(
     responses: &[PublishResponse],
     candidates: impl IntoIterator<Item = usize>,
     matches: impl Fn(&PublishResponse) -> bool,
@@ -276,7 +277,7 @@ fn matching_indexes(
 }
 
 /// Publishes the messages at these indexes under another id, and replaces their responses.
-async fn republish(
+async fn republish_with_other_id(
     connection: &mut NatsConnection,
     messages: &[NatsMessage],
     indexes: &[usize],

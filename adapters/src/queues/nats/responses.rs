@@ -3,7 +3,7 @@
 use pushrail_model::json;
 use serde_json::Value;
 
-use crate::adapter::{SendFault, format_detail};
+use crate::adapter::{SendFault, format_attempt_log_detail};
 use crate::queues::nats::rules::{
     CONNECTION_LIMIT, NO_RESPONDERS, NO_STREAM, NOT_ALLOWED, STREAM_UNAVAILABLE, TOO_LARGE, UNAUTHORIZED,
 };
@@ -25,7 +25,7 @@ impl PublishResponse {
     pub(super) fn rejection(code: &str, detail: impl AsRef<str>) -> Self {
         Self::Rejected {
             code: code.to_owned(),
-            detail: format_detail(detail.as_ref()),
+            detail: format_attempt_log_detail(detail.as_ref()),
         }
     }
 
@@ -54,7 +54,7 @@ pub(super) fn parse_ack(status: u16, body: &[u8]) -> PublishResponse {
 
 /// Explains why a published message got no response. `body` is the server's list of the streams that capture the
 /// message's subject, such as `{"total":0,"streams":null}`.
-pub(super) fn parse_stream_names(status: u16, body: &[u8]) -> PublishResponse {
+pub(super) fn diagnose_from_stream_names(status: u16, body: &[u8]) -> PublishResponse {
     let names = json::parse(body).unwrap_or_default();
     let streams = names["streams"].as_array().map_or(0, Vec::len);
     match (names.get("error"), names.get("total")) {
@@ -137,7 +137,7 @@ mod tests {
             (503, "", NO_RESPONDERS),
         ] {
             assert_eq!(
-                response_code(parse_stream_names(status, body.as_bytes())),
+                response_code(diagnose_from_stream_names(status, body.as_bytes())),
                 expected,
                 "{body}"
             );

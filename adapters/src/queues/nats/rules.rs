@@ -3,7 +3,9 @@
 
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, permanent_rule, rule, throttle_rule};
+use crate::rules::{
+    OutcomeClass, OutcomeRule, RuleCondition, permanent_rule, rule_without_effect, throttle_rule,
+};
 
 pub(super) const NO_STREAM: &str = "no stream";
 pub(super) const STREAM_UNAVAILABLE: &str = "stream unavailable";
@@ -20,7 +22,7 @@ pub(super) const NOT_ALLOWED: &str = "permissions violation";
 pub(super) const PROTOCOL_ERROR: &str = "protocol error";
 
 const fn transient_rule(code: &'static str, cause: Cause, reason: &'static str) -> OutcomeRule {
-    rule(Condition::Code(code), OutcomeClass::Transient(cause), reason)
+    rule_without_effect(RuleCondition::Code(code), OutcomeClass::Transient(cause), reason)
 }
 
 pub(super) const RULES: &[OutcomeRule] = &[
@@ -100,8 +102,8 @@ pub(super) const RULES: &[OutcomeRule] = &[
         Cause::TooLarge,
         "the message exceeds the `max_payload` of the server or the NATS account",
     ),
-    rule(
-        Condition::Done,
+    rule_without_effect(
+        RuleCondition::Done,
         OutcomeClass::Delivered,
         "the stream stored the message",
     ),

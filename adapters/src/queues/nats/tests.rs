@@ -13,7 +13,7 @@ fn open_client(credential: &str) -> Result<Arc<dyn DestinationClient>, Vec<Inval
         credential: credential.to_owned().into(),
         ..pushrail_model::destination::DestinationSpec::default()
     };
-    registry::open(
+    registry::open_destination_client(
         &spec,
         &OutboundNetwork::new(crate::net::NetConfig::default()).unwrap(),
     )

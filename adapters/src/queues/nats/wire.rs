@@ -19,7 +19,7 @@ use crate::net::stream::{AsyncStream, PlainConnection, StreamConnector, TlsMode}
 use crate::queues::nats::login::NatsCredential;
 use crate::queues::nats::message::{MessageIdFormat, NatsMessage};
 use crate::queues::nats::responses::{
-    PublishResponse, classify_protocol_error, parse_ack, parse_stream_names,
+    PublishResponse, classify_protocol_error, diagnose_from_stream_names, parse_ack,
 };
 use crate::queues::nats::rules::{NO_RESPONDERS, NOT_ALLOWED, PROTOCOL_ERROR, TOO_LARGE, UNAUTHORIZED};
 
@@ -181,7 +181,7 @@ impl NatsConnection {
     ///
     /// - The server has a JetStream domain. Domains exist to separate leaf nodes from their hub.
     /// - The cluster name equals the server's name. A leaf node reports this if it is not part of a cluster of its own.
-    pub(super) fn may_be_leaf(&self) -> bool {
+    pub(super) fn may_be_leaf_node(&self) -> bool {
         let info = &self.info;
         !info.domain.is_empty() || (!info.cluster.is_empty() && info.cluster == info.server_name)
     }
@@ -253,7 +253,10 @@ impl NatsConnection {
 
     /// Asks the server which streams capture a subject, to explain why nothing responded to a message on that subject.
     /// Returns the result to report for the message.
-    pub(super) async fn find_stream(&mut self, subject: &str) -> Result<PublishResponse, SendError> {
+    pub(super) async fn query_streams_for_subject(
+        &mut self,
+        subject: &str,
+    ) -> Result<PublishResponse, SendError> {
         let own = self.count;
         self.count += 1;
         // Mark the connection as not reusable until the whole response is read, because the caller may cancel this
@@ -270,7 +273,7 @@ impl NatsConnection {
             match self.receive().await? {
                 ServerOp::Message { number, status, body } if number == Some(own) => {
                     self.is_reusable = was_reusable;
-                    return Ok(parse_stream_names(status, &body));
+                    return Ok(diagnose_from_stream_names(status, &body));
                 }
                 ServerOp::Error(error) => {
                     let detail =
@@ -319,7 +322,7 @@ impl NatsConnection {
         if read == 0 || line.last() != Some(&b'\n') {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        self.count_received(read.max(LINE_BYTES_COUNTED_MIN))?;
+        self.count_received_bytes(read.max(LINE_BYTES_COUNTED_MIN))?;
         let line = String::from_utf8_lossy(&line);
         let words: Vec<&str> = line.split_whitespace().collect();
         let op = match words.as_slice() {
@@ -346,7 +349,7 @@ impl NatsConnection {
         Ok(op)
     }
 
-    fn count_received(&mut self, bytes: usize) -> io::Result<()> {
+    fn count_received_bytes(&mut self, bytes: usize) -> io::Result<()> {
         let left = self.bytes_left.checked_sub(bytes);
         self.bytes_left = left.ok_or_else(|| {
             io::Error::other(format!(
@@ -364,7 +367,7 @@ impl NatsConnection {
                 "the server sent a message that is too large to be an acknowledgement",
             ));
         }
-        self.count_received(bytes)?;
+        self.count_received_bytes(bytes)?;
         let mut body = vec![0; bytes + 2];
         self.io.read_exact(&mut body).await?;
         body.truncate(bytes);

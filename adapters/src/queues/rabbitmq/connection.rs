@@ -35,7 +35,7 @@ pub(super) struct AmqpConnection {
 /// No new connection is opened while any is blocked. RabbitMQ tells a connection about the alarm only after that
 /// connection has published, so each new connection would publish the same messages again.
 #[derive(Default)]
-pub(super) struct ResourceAlarm(watch::Sender<()>);
+pub(super) struct ResourceAlarmTracker(watch::Sender<()>);
 
 impl AmqpConnection {
     /// Connects and logs in through a loopback port of the node's relay. The relay adds TLS on the way to the server.
@@ -98,7 +98,7 @@ impl AmqpConnection {
     }
 }
 
-impl ResourceAlarm {
+impl ResourceAlarmTracker {
     /// Keeps a blocked connection until the server unblocks or closes it.
     pub(super) fn watch_blocked_connection(&self, connection: AmqpConnection) {
         let blocked = self.0.subscribe();

@@ -10,7 +10,9 @@ use pushrail_model::outcome::Cause;
 use super::AmqpMessage;
 use crate::adapter::{EventSendResult, SendFault};
 use crate::drivers::BLOCKED;
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, permanent_rule, rule, throttle_rule};
+use crate::rules::{
+    OutcomeClass, OutcomeRule, RuleCondition, permanent_rule, rule_without_effect, throttle_rule,
+};
 
 /// The server could not store the message.
 const NACK: &str = "nack";
@@ -20,16 +22,16 @@ const CONNECTION_LIMIT: &str = "connection limit";
 const NO_VHOST: &str = "no virtual host";
 
 const fn transient_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Transient(Cause::Server),
         reason,
     )
 }
 
 pub(super) const RULES: &[OutcomeRule] = &[
-    rule(
-        Condition::Code(CHANNEL_CLOSED),
+    rule_without_effect(
+        RuleCondition::Code(CHANNEL_CLOSED),
         OutcomeClass::Transient(Cause::FailedWithBatch),
         "the server rejected another message in the batch and closed the channel before it confirmed this one",
     ),
@@ -78,8 +80,8 @@ pub(super) const RULES: &[OutcomeRule] = &[
         Cause::Rejected,
         "the server rejected the message's properties",
     ),
-    rule(
-        Condition::Done,
+    rule_without_effect(
+        RuleCondition::Done,
         OutcomeClass::Delivered,
         "the server confirmed the message",
     ),
@@ -141,7 +143,7 @@ pub(super) fn parse_confirmations(
                     EventSendResult::default()
                 }
                 (None, Err(_), Some(reason)) => {
-                    let code = if messages.len() == 1 || error_applies_to(message, reason) {
+                    let code = if messages.len() == 1 || channel_error_applies_to_message(message, reason) {
                         error_code(reason)
                     } else {
                         CHANNEL_CLOSED.to_owned()
@@ -173,7 +175,7 @@ fn rejected_result(code: String, detail: String) -> EventSendResult {
 }
 
 /// Whether the error that closed the channel applies to this message, and not only to another one.
-fn error_applies_to(message: &AmqpMessage, error: &AMQPError) -> bool {
+fn channel_error_applies_to_message(message: &AmqpMessage, error: &AMQPError) -> bool {
     let text = error.get_message().as_str();
     let after = |mark| text.split_once(mark).map(|(_, rest)| rest);
     match error_code(error).as_str() {

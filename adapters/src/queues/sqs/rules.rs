@@ -5,7 +5,7 @@
 use pushrail_model::outcome::Cause;
 
 use crate::auth::aws;
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, RuleEffect, rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, RuleEffect, rule_without_effect};
 
 /// The payload is empty, so no request was sent.
 pub(super) const EMPTY: &str = "empty body";
@@ -23,7 +23,7 @@ pub(super) fn error_code(code: &str, message: &str) -> String {
 /// Returns the code for a message that failed through no fault of the sender. The result is always classified as
 /// transient: it is `code` if a rule lists `code` as transient, and `SERVER_FAULT` otherwise.
 pub(super) fn server_fault_code(code: &str) -> String {
-    let is_transient = |rule: &OutcomeRule| matches!((rule.condition, rule.class), (Condition::Code(known), OutcomeClass::Transient(_)) if known == code);
+    let is_transient = |rule: &OutcomeRule| matches!((rule.condition, rule.class), (RuleCondition::Code(known), OutcomeClass::Transient(_)) if known == code);
     (if RULES.iter().any(is_transient) {
         code
     } else {
@@ -34,7 +34,7 @@ pub(super) fn server_fault_code(code: &str) -> String {
 
 const fn throttle_rule(code: &'static str) -> OutcomeRule {
     OutcomeRule {
-        condition: Condition::Code(code),
+        condition: RuleCondition::Code(code),
         class: OutcomeClass::Transient(Cause::Throttle),
         explanation: "SQS is throttling requests",
         effects: RuleEffect::MinimumDelay,
@@ -42,32 +42,32 @@ const fn throttle_rule(code: &'static str) -> OutcomeRule {
 }
 
 const fn server_error_rule(code: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Transient(Cause::Server),
         "SQS had a temporary failure",
     )
 }
 
 const fn timeout_rule(code: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Transient(Cause::Timeout),
         "SQS timed out waiting for the request",
     )
 }
 
 const fn clock_skew_rule(code: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Transient(Cause::Server),
         "the request's signature has expired, or Pushrail's clock differs from that of SQS",
     )
 }
 
 const fn expired_token_rule(code: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Transient(Cause::Auth),
         "the session token has expired; if the destination uses an IAM role, Pushrail renews the token \
          automatically; otherwise, rotate the credential",
@@ -75,24 +75,24 @@ const fn expired_token_rule(code: &'static str) -> OutcomeRule {
 }
 
 const fn access_denied_rule(code: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Permanent(Cause::Auth),
         "SQS rejected the access key, or its user or role is not allowed to send to the queue",
     )
 }
 
 const fn missing_queue_rule(code: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Permanent(Cause::Missing),
         "the queue does not exist",
     )
 }
 
 const fn kms_key_rule(code: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Permanent(Cause::Missing),
         "SQS cannot use the queue's encryption key",
     )
@@ -139,23 +139,23 @@ pub(super) const RULES: &[OutcomeRule] = &[
     kms_key_rule("KmsInvalidKeyUsage"),
     kms_key_rule("KmsNotFound"),
     kms_key_rule("KmsOptInRequired"),
-    rule(
-        Condition::Code("BatchRequestTooLong"),
+    rule_without_effect(
+        RuleCondition::Code("BatchRequestTooLong"),
         OutcomeClass::Permanent(Cause::TooLarge),
         "the batch of messages is larger than the queue accepts",
     ),
-    rule(
-        Condition::Code(TOO_LONG),
+    rule_without_effect(
+        RuleCondition::Code(TOO_LONG),
         OutcomeClass::Permanent(Cause::TooLarge),
         "the message is larger than the queue accepts",
     ),
-    rule(
-        Condition::Code(EMPTY),
+    rule_without_effect(
+        RuleCondition::Code(EMPTY),
         OutcomeClass::Permanent(Cause::Rejected),
         "SQS does not accept an empty message; set `content` to `envelope`",
     ),
-    rule(
-        Condition::Code("InvalidMessageContents"),
+    rule_without_effect(
+        RuleCondition::Code("InvalidMessageContents"),
         OutcomeClass::Permanent(Cause::Rejected),
         "the message has characters that SQS does not accept",
     ),

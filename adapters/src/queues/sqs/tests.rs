@@ -10,13 +10,14 @@ use crate::settings::values;
 fn test_client(queue: &str) -> SqsClient {
     let credential = serde_json::json!({ "access_key_id": "AKIA", "secret_access_key": "wJalrXUtnFEMI" });
     let config = ValidatedConfig {
-        credential: values::validate("credential", SPEC.credential, credential.as_object().unwrap()).unwrap(),
+        credential: values::validate_fields("credential", SPEC.credential, credential.as_object().unwrap())
+            .unwrap(),
         ..ValidatedConfig::default()
     };
     let net = OutboundNetwork::new(crate::net::NetConfig::default()).unwrap();
     SqsClient {
         queue: queue.to_owned(),
-        endpoint: endpoint::parse("https://sqs.eu-central-1.amazonaws.com/").unwrap(),
+        endpoint: endpoint::parse_http_url("https://sqs.eu-central-1.amazonaws.com/").unwrap(),
         signer: AwsSigner::from_config(&config, "eu-central-1", None, &net).unwrap(),
         is_fifo: queue.ends_with(".fifo"),
         is_enveloped: false,
@@ -82,7 +83,8 @@ fn parses_region_from_queue_host() {
 #[test]
 fn newer_aws_partition_needs_format_3() {
     let field = |settings: Value| {
-        let settings = values::validate("settings", SPEC.settings, settings.as_object().unwrap()).unwrap();
+        let settings =
+            values::validate_fields("settings", SPEC.settings, settings.as_object().unwrap()).unwrap();
         Sqs.field_requiring_format_3(&ValidatedConfig {
             settings,
             ..ValidatedConfig::default()

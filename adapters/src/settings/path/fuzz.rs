@@ -10,7 +10,7 @@ fn parses_any_path_within_limits() {
     Fuzzer::new(["payload.order.total", r#"payload[0]["a.\u0062"].1"#]).run_text(|text| {
         if let Ok(path) = PayloadPath::parse(text) {
             assert!((1..=STEPS_MAX).contains(&path.steps.len()));
-            drop(path.find(br#"[{"a.b":[1,2]}]"#));
+            drop(path.find_in_payload(br#"[{"a.b":[1,2]}]"#));
         }
     });
 }
@@ -29,7 +29,7 @@ fn path_lookup_matches_json_pointer() {
         .with_cases(200)
         .with_memory_limit(1024 * 1024, 400)
         .run(|payload| {
-            let found = find_all(payload, paths.iter().map(Some));
+            let found = find_all_in_payload(payload, paths.iter().map(Some));
             let Ok(document) = json::parse(payload) else {
                 return;
             };

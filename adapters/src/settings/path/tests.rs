@@ -3,7 +3,9 @@
 use super::*;
 
 fn find_value<'a>(path: &str, payload: &'a str) -> Option<PayloadValue<'a>> {
-    PayloadPath::parse(path).unwrap().find(payload.as_bytes())
+    PayloadPath::parse(path)
+        .unwrap()
+        .find_in_payload(payload.as_bytes())
 }
 
 #[test]
@@ -92,7 +94,9 @@ fn null_and_non_json_have_no_value() {
         assert_eq!(find_value("payload.a", payload), None, "{payload}");
     }
     assert_eq!(
-        PayloadPath::parse("payload[0]").unwrap().find(b"[1,\"\xff\"]"),
+        PayloadPath::parse("payload[0]")
+            .unwrap()
+            .find_in_payload(b"[1,\"\xff\"]"),
         None
     );
 }
@@ -103,7 +107,7 @@ fn finds_overlapping_paths_in_deep_payload() {
     let payload = format!(r#"{{"deep":{deep},"a":{{"b":1,"c":true}}}}"#);
     let [b, a, c] = ["payload.a.b", "payload.a", "payload.a.c"].map(|path| PayloadPath::parse(path).unwrap());
 
-    let found = find_all(payload.as_bytes(), [Some(&b), None, Some(&a), Some(&c)]);
+    let found = find_all_in_payload(payload.as_bytes(), [Some(&b), None, Some(&a), Some(&c)]);
 
     let object = PayloadValue::Json(r#"{"b":1,"c":true}"#);
     assert_eq!(

@@ -98,7 +98,8 @@ impl StorageAccount {
                 format!("{protocol}://{name}.blob.{suffix}")
             }
         };
-        let endpoint = endpoint::parse(&endpoint).map_err(|reason| format!("BlobEndpoint: {reason}"))?;
+        let endpoint =
+            endpoint::parse_http_url(&endpoint).map_err(|reason| format!("BlobEndpoint: {reason}"))?;
         let proof = match (part("accountkey"), part("sharedaccesssignature")) {
             (Some(key), _) => {
                 let key = STANDARD
@@ -122,7 +123,7 @@ impl StorageAccount {
     }
 
     pub(super) fn sign_request(&self, request: HttpRequest, now: Timestamp) -> Option<HttpRequest> {
-        let mut request = add_date_and_version(request, now)?;
+        let mut request = add_date_and_version_headers(request, now)?;
         match &self.proof {
             AccountCredential::Signature(signature) => {
                 let query = request.url.query().map(|query| format!("{query}&{signature}"));
@@ -143,7 +144,7 @@ impl StorageAccount {
 }
 
 /// Adds the date and the API version, which every authorized request needs.
-pub(super) fn add_date_and_version(mut request: HttpRequest, now: Timestamp) -> Option<HttpRequest> {
+pub(super) fn add_date_and_version_headers(mut request: HttpRequest, now: Timestamp) -> Option<HttpRequest> {
     let date = httpdate::fmt_http_date(SystemTime::UNIX_EPOCH + Duration::from_micros(now.0));
     let headers = &mut request.headers;
     headers.insert("x-ms-date", HeaderValue::from_str(&date).ok()?);

@@ -10,9 +10,9 @@ const KEY: &str =
 #[test]
 fn blob_upload_matches_golden_file() {
     let settings = serde_json::json!({ "container": "events", "objects": "event" });
-    let settings = values::validate("settings", SPEC.settings, settings.as_object().unwrap()).unwrap();
+    let settings = values::validate_fields("settings", SPEC.settings, settings.as_object().unwrap()).unwrap();
     let kind = BlobContainerClient {
-        container: endpoint::parse("https://acme.blob.core.windows.net/events/").unwrap(),
+        container: endpoint::parse_http_url("https://acme.blob.core.windows.net/events/").unwrap(),
         objects: ObjectSettings::from_settings(&settings).unwrap(),
         access: BlobAuth::ConnectionString(Box::new(StorageAccount::parse(KEY).unwrap())),
     };
@@ -56,8 +56,9 @@ fn test_config(connection_string: &str) -> ValidatedConfig {
     let settings = serde_json::json!({ "container": "events", "objects": "event", "key": "{id}" });
     let credential = serde_json::json!({ "connection_string": connection_string });
     ValidatedConfig {
-        settings: values::validate("settings", SPEC.settings, settings.as_object().unwrap()).unwrap(),
-        credential: values::validate("credential", SPEC.credential, credential.as_object().unwrap()).unwrap(),
+        settings: values::validate_fields("settings", SPEC.settings, settings.as_object().unwrap()).unwrap(),
+        credential: values::validate_fields("credential", SPEC.credential, credential.as_object().unwrap())
+            .unwrap(),
         ..ValidatedConfig::default()
     }
 }

@@ -18,7 +18,7 @@ const FORMATS: [&str; 3] = ["ndjson.gz", "ndjson", "parquet"];
 
 fn object_settings(settings: &Value) -> Result<ObjectSettings, Vec<InvalidField>> {
     const FIELDS: &[FieldSpec] = &[OBJECTS, FORMAT, KEY, BATCHES];
-    ObjectSettings::from_settings(&values::validate(
+    ObjectSettings::from_settings(&values::validate_fields(
         "settings",
         FIELDS,
         settings.as_object().unwrap(),
@@ -266,7 +266,11 @@ fn file_format_and_tenant_key_need_format_3() {
                 ..DestinationSpec::default()
             };
 
-            assert_eq!(registry::format_3_field(&spec), field, "{kind}: {value}");
+            assert_eq!(
+                registry::field_requiring_format_3(&spec),
+                field,
+                "{kind}: {value}"
+            );
         }
     }
 }

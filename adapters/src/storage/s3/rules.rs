@@ -3,7 +3,7 @@
 
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, RuleEffect, rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, RuleEffect, rule_without_effect};
 use crate::storage::gcs;
 use crate::storage::upload::{CONDITION_FAILED, UploadRejection};
 
@@ -91,22 +91,22 @@ pub(super) const RULES: &[OutcomeRule] = &[
         Cause::Auth,
         "the temporary credentials have expired",
     ),
-    rule(
-        Condition::Code("InvalidToken"),
+    rule_without_effect(
+        RuleCondition::Code("InvalidToken"),
         OutcomeClass::Permanent(Cause::Auth),
         "the session token is not valid",
     ),
-    missing_rule("NoSuchBucket", "the bucket does not exist"),
-    missing_rule("PermanentRedirect", "the bucket is in another region"),
-    missing_rule("AuthorizationHeaderMalformed", "the bucket is in another region"),
-    missing_rule(
+    not_found_rule("NoSuchBucket", "the bucket does not exist"),
+    not_found_rule("PermanentRedirect", "the bucket is in another region"),
+    not_found_rule("AuthorizationHeaderMalformed", "the bucket is in another region"),
+    not_found_rule(
         "IllegalLocationConstraintException",
         "the bucket is in another region",
     ),
-    missing_rule("KMS.NotFoundException", "the KMS key does not exist"),
-    missing_rule("KMS.DisabledException", "the KMS key is disabled"),
-    rule(
-        Condition::Code("EntityTooLarge"),
+    not_found_rule("KMS.NotFoundException", "the KMS key does not exist"),
+    not_found_rule("KMS.DisabledException", "the KMS key is disabled"),
+    rule_without_effect(
+        RuleCondition::Code("EntityTooLarge"),
         OutcomeClass::Permanent(Cause::TooLarge),
         "the object exceeds the store's size limit",
     ),
@@ -143,7 +143,7 @@ pub(super) fn classify_rejection(status: u16, code: &str, body: &str) -> Option<
 
 const fn throttle_rule(code: &'static str) -> OutcomeRule {
     OutcomeRule {
-        condition: Condition::Code(code),
+        condition: RuleCondition::Code(code),
         class: OutcomeClass::Transient(Cause::Throttle),
         explanation: "the store is throttling requests",
         effects: RuleEffect::MinimumDelay,
@@ -151,12 +151,12 @@ const fn throttle_rule(code: &'static str) -> OutcomeRule {
 }
 
 const fn transient_rule(code: &'static str, cause: Cause, reason: &'static str) -> OutcomeRule {
-    rule(Condition::Code(code), OutcomeClass::Transient(cause), reason)
+    rule_without_effect(RuleCondition::Code(code), OutcomeClass::Transient(cause), reason)
 }
 
-const fn missing_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
-    rule(
-        Condition::Code(code),
+const fn not_found_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
+    rule_without_effect(
+        RuleCondition::Code(code),
         OutcomeClass::Permanent(Cause::Missing),
         reason,
     )

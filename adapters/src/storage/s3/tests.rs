@@ -15,8 +15,9 @@ fn client_with_settings(mut settings: serde_json::Value) -> Result<S3Client, Vec
     settings["region"] = "eu-central-1".into();
     let credential = json!({ "access_key_id": "AKIA", "secret_access_key": "wJalrXUtnFEMI" });
     let config = ValidatedConfig {
-        settings: values::validate("settings", SPEC.settings, settings.as_object().unwrap()).unwrap(),
-        credential: values::validate("credential", SPEC.credential, credential.as_object().unwrap()).unwrap(),
+        settings: values::validate_fields("settings", SPEC.settings, settings.as_object().unwrap()).unwrap(),
+        credential: values::validate_fields("credential", SPEC.credential, credential.as_object().unwrap())
+            .unwrap(),
         ..ValidatedConfig::default()
     };
     S3Client::from_config(

@@ -11,17 +11,17 @@ use crate::adapter::{DestinationClient, OutgoingEvent, SendFault, SendResult};
 use crate::cells::ColumnTypes;
 use crate::http::HttpDestinationClient;
 use crate::http::preview::RequestPreview;
-use crate::rules::classify;
+use crate::rules::classify_send_result;
 use crate::settings::template;
 use crate::spec::BatchLimits;
-use crate::warehouses::cache::TableCache;
-use crate::warehouses::with_timeout;
+use crate::warehouses::cache::TableSchemaCache;
+use crate::warehouses::with_attempt_timeout;
 
 /// A BigQuery destination, ready to send.
 pub(super) struct BigQueryClient {
     pub(super) http: HttpDestinationClient<BigQueryApi>,
     pub(super) time_limit: Duration,
-    pub(super) types: TableCache<ColumnTypes>,
+    pub(super) types: TableSchemaCache<ColumnTypes>,
 }
 
 #[async_trait]
@@ -31,7 +31,7 @@ impl DestinationClient for BigQueryClient {
     }
 
     async fn send(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
-        with_timeout(self.time_limit, self.insert_batch(batch)).await
+        with_attempt_timeout(self.time_limit, self.insert_batch(batch)).await
     }
 
     fn preview_request(&self, batch: &[OutgoingEvent<'_>]) -> Option<RequestPreview> {
@@ -57,7 +57,7 @@ impl BigQueryClient {
                 .http
                 .send_and_read_body(kind.get_table_request(&table), now, 0)
                 .await;
-            match classify(&SPEC, &reply) {
+            match classify_send_result(&SPEC, &reply) {
                 Outcome::Delivered => Ok(schema::parse_column_types(&kind.columns, &body)),
                 Outcome::Failed(_) => Err(Box::new(reply)),
             }
@@ -65,13 +65,13 @@ impl BigQueryClient {
         let build = |types: &ColumnTypes| kind.insert_request(batch, types);
         let mut reply = match self
             .types
-            .build_request(&table, &kind.columns, describe, build)
+            .build_request_with_column_types(&table, &kind.columns, describe, build)
             .await
         {
             Ok(request) => self.http.send_request(request, now, batch.len()).await,
             Err(reply) => return *reply,
         };
-        self.types.remove_if_failed(&table, &reply);
+        self.types.invalidate_if_row_rejected(&table, &reply);
         let no_column = Some(SendFault::EventCode(NO_COLUMN.to_owned()));
         if reply.observed.status == Some(404) {
             if self.table_may_exist(batch, |_| true).await {
@@ -97,7 +97,7 @@ impl BigQueryClient {
         let request = kind.get_table_request(&template::expand_table_name(&kind.table, batch));
         let now = batch.first().map(|dispatch| dispatch.now);
         let (reply, body) = self.http.send_and_read_body(request, now, 0).await;
-        match classify(&SPEC, &reply) {
+        match classify_send_result(&SPEC, &reply) {
             Outcome::Delivered => check(&body),
             Outcome::Failed(failure) => failure.class == FailureClass::Transient,
         }

@@ -10,10 +10,13 @@ fn test_api() -> BigQueryApi {
     let config = google_key_config();
     let net = OutboundNetwork::new(crate::net::NetConfig::default()).unwrap();
     BigQueryApi {
-        tables: endpoint::parse("https://bigquery.googleapis.com/bigquery/v2/projects/p/datasets/d/tables/")
-            .unwrap(),
+        tables: endpoint::parse_http_url(
+            "https://bigquery.googleapis.com/bigquery/v2/projects/p/datasets/d/tables/",
+        )
+        .unwrap(),
         table: "t".to_owned(),
-        columns: columns::parse_setting(&serde_json::from_str(columns::DEFAULT_COLUMNS).unwrap()).unwrap(),
+        columns: columns::parse_columns_setting(&serde_json::from_str(columns::DEFAULT_COLUMNS).unwrap())
+            .unwrap(),
         account: GoogleAccount::from_config(&config, SCOPE, &HOST.parse().unwrap(), &net).unwrap(),
         batch: BATCH,
     }

@@ -13,11 +13,11 @@ use super::{ClickHouseApi, SPEC};
 use crate::adapter::{DestinationClient, OutgoingEvent, SendFault, SendResult};
 use crate::http::HttpDestinationClient;
 use crate::http::preview::RequestPreview;
-use crate::rules::classify;
+use crate::rules::classify_send_result;
 use crate::settings::{columns, template};
 use crate::spec::BatchLimits;
-use crate::warehouses::cache::TableCache;
-use crate::warehouses::{request_error_code, with_timeout};
+use crate::warehouses::cache::TableSchemaCache;
+use crate::warehouses::{request_error_code, with_attempt_timeout};
 
 const QUERY_ID: &str = "x-clickhouse-query-id";
 
@@ -25,7 +25,7 @@ const QUERY_ID: &str = "x-clickhouse-query-id";
 pub(super) struct ClickHouseClient {
     http: HttpDestinationClient<ClickHouseApi>,
     time_limit: Duration,
-    layouts: TableCache<RowLayout>,
+    layouts: TableSchemaCache<RowLayout>,
     state: Mutex<ClientState>,
 }
 
@@ -52,7 +52,7 @@ impl DestinationClient for ClickHouseClient {
                 format!("pushrail-{}-{}", first.delivery, first.now.0)
             })
         });
-        let reply = with_timeout(self.time_limit, self.write_batch(batch, &query_id)).await;
+        let reply = with_attempt_timeout(self.time_limit, self.write_batch(batch, &query_id)).await;
         let may_be_running = (reply.observed.status.is_none() && reply.fault != Some(SendFault::Unsendable))
             || matches!(reply.observed.status, Some(502 | 504))
             || request_error_code(&reply) == Some(STILL_RUNNING)
@@ -81,7 +81,7 @@ impl ClickHouseClient {
         Self {
             http,
             time_limit,
-            layouts: TableCache::default(),
+            layouts: TableSchemaCache::default(),
             state: Mutex::default(),
         }
     }
@@ -131,7 +131,7 @@ impl ClickHouseClient {
         let now = batch.first().map(|dispatch| dispatch.now);
         let (reply, body) = self
             .http
-            .send_and_read_body(self.http.kind.describe_request(table), now, 0)
+            .send_and_read_body(self.http.kind.describe_table_request(table), now, 0)
             .await;
         let is_forbidden = match request_error_code(&reply) {
             Some(code) => code == ACCESS_DENIED,
@@ -139,7 +139,10 @@ impl ClickHouseClient {
         };
         let needs_types = columns::has_payload_fields(&self.http.kind.columns);
         if is_delivered(&reply) || (is_forbidden && !needs_types) {
-            Ok(RowLayout::from_description(&self.http.kind.columns, &body))
+            Ok(RowLayout::from_describe_table_response(
+                &self.http.kind.columns,
+                &body,
+            ))
         } else {
             Err(Box::new(reply))
         }
@@ -163,9 +166,9 @@ impl ClickHouseClient {
 }
 
 fn is_delivered(reply: &SendResult) -> bool {
-    classify(&SPEC, reply) == Outcome::Delivered
+    classify_send_result(&SPEC, reply) == Outcome::Delivered
 }
 
 fn is_permanent_failure(reply: &SendResult) -> bool {
-    matches!(classify(&SPEC, reply), Outcome::Failed(failure) if failure.class == FailureClass::Permanent)
+    matches!(classify_send_result(&SPEC, reply), Outcome::Failed(failure) if failure.class == FailureClass::Permanent)
 }

@@ -57,7 +57,7 @@ struct ColumnDescription {
 impl RowLayout {
     /// Parses the response to `DESCRIBE TABLE`. A column that it does not list gets an encoding that is safe for any
     /// type.
-    pub(super) fn from_description(columns: &ColumnMapping, description: &[u8]) -> Self {
+    pub(super) fn from_describe_table_response(columns: &ColumnMapping, description: &[u8]) -> Self {
         let lines = description.split(|byte| *byte == b'\n');
         let described = lines.filter_map(|line| serde_json::from_slice::<ColumnDescription>(line).ok());
         let types: BTreeMap<String, ColumnDescription> = described
@@ -71,7 +71,7 @@ impl RowLayout {
         let fields = columns.iter().filter(|(_, part)| part.path().is_some());
         let fields = fields.filter_map(|(column, _)| {
             let described = types.get(column)?;
-            let mut column_type = types::parse(&described.r#type);
+            let mut column_type = types::parse_column_type(&described.r#type);
             // A `DEFAULT` clause says what the table's owner wants in place of a missing value.
             column_type.is_required &= described.default_type != "DEFAULT";
             Some((column.clone(), column_type))

@@ -13,11 +13,11 @@ use crate::warehouses::{classify_response, response};
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/clickhouse/requests.txt");
 
 fn default_columns() -> ColumnMapping {
-    columns::parse_setting(&serde_json::from_str(columns::DEFAULT_COLUMNS).unwrap()).unwrap()
+    columns::parse_columns_setting(&serde_json::from_str(columns::DEFAULT_COLUMNS).unwrap()).unwrap()
 }
 
 fn test_api(columns: ColumnMapping) -> ClickHouseApi {
-    let url = endpoint::parse("https://clickhouse.example.com:8443/?wait_end_of_query=1").unwrap();
+    let url = endpoint::parse_http_url("https://clickhouse.example.com:8443/?wait_end_of_query=1").unwrap();
     ClickHouseApi {
         url,
         database: "default".to_owned(),
@@ -130,7 +130,7 @@ fn parses_any_table_description_within_limits() {
 
     Fuzzer::new(samples).with_memory_limit(64 * 1024, 16).run(|body| {
         kind.error_code(&response(200, body));
-        let row = RowLayout::from_description(&kind.columns, body)
+        let row = RowLayout::from_describe_table_response(&kind.columns, body)
             .encode_row(&kind.columns, &sample_event("evt_1", b"{}"));
         assert!(pushrail_model::json::parse_object(row.unwrap()).is_ok());
     });
@@ -146,13 +146,13 @@ fn parses_any_column_type_within_limits() {
 
     Fuzzer::new(samples)
         .with_memory_limit(64 * 1024, 100)
-        .run_text(|declared| drop(types::parse(declared)));
+        .run_text(|declared| drop(types::parse_column_type(declared)));
 }
 
 #[test]
 fn payload_cannot_escape_its_column() {
     let columns = default_columns();
-    let layout = RowLayout::from_description(&columns, br#"{"name":"payload","type":"JSON"}"#);
+    let layout = RowLayout::from_describe_table_response(&columns, br#"{"name":"payload","type":"JSON"}"#);
     let samples = [
         r#"{"a":[1,"}"]}"#,
         "{}}\n{\"event_id\":\"other\",\"payload\":{}",
@@ -184,7 +184,9 @@ fn column_must_map_to_known_event_part() {
     let net = OutboundNetwork::new(crate::net::NetConfig::default()).unwrap();
     let invalid_settings = r#"{"url":"http://a:8123","table":"t","columns":{"x":"colour"}}"#;
 
-    let invalid = registry::open(&spec(invalid_settings), &net).err().unwrap();
+    let invalid = registry::open_destination_client(&spec(invalid_settings), &net)
+        .err()
+        .unwrap();
 
     assert_eq!(invalid[0].field, "settings.columns.x");
     assert!(invalid[0].reason.contains("id, type, time"));

@@ -3,13 +3,13 @@
 
 use crate::cells::number::NumericType;
 use crate::cells::time::{TimeFormat, TimeType};
-use crate::cells::{ColumnKind, ColumnType, parse_enum_labels, split_type};
+use crate::cells::{ColumnKind, ColumnType, parse_enum_labels, split_type_name_and_arguments};
 
 /// How many levels of wrappers, arrays and maps are parsed. A deeper type is left to the server.
 const DEPTH_MAX: usize = 8;
 
 /// Parses a type from `DESCRIBE TABLE`.
-pub(super) fn parse(declared: &str) -> ColumnType {
+pub(super) fn parse_column_type(declared: &str) -> ColumnType {
     let (kind, is_required) = parse_column_kind(declared, DEPTH_MAX);
     ColumnType {
         declared: declared.to_owned(),
@@ -49,7 +49,7 @@ fn parse_column_kind(declared: &str, levels_left: usize) -> (ColumnKind, bool) {
 }
 
 fn parse_scalar_kind(name: &str, declared: &str) -> ColumnKind {
-    let arguments = split_type(declared).1;
+    let arguments = split_type_name_and_arguments(declared).1;
     let digits = arguments.first().copied().unwrap_or_default();
     let time = |form, years| ColumnKind::Time(TimeType { form, digits, years });
     let bits = |prefix| name.strip_prefix(prefix)?.parse::<u16>().ok();

@@ -14,10 +14,10 @@ use crate::cells::ColumnTypes;
 use crate::http::HttpDestinationClient;
 use crate::http::preview::RequestPreview;
 use crate::net::HttpRequest;
-use crate::rules::classify;
+use crate::rules::classify_send_result;
 use crate::spec::BatchLimits;
-use crate::warehouses::cache::TableCache;
-use crate::warehouses::with_timeout;
+use crate::warehouses::cache::TableSchemaCache;
+use crate::warehouses::with_attempt_timeout;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -25,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 pub(super) struct SnowflakeClient {
     pub(super) http: HttpDestinationClient<SnowflakeApi>,
     pub(super) time_limit: Duration,
-    pub(super) types: TableCache<ColumnTypes>,
+    pub(super) types: TableSchemaCache<ColumnTypes>,
 }
 
 #[async_trait]
@@ -35,7 +35,7 @@ impl DestinationClient for SnowflakeClient {
     }
 
     async fn send(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
-        with_timeout(self.time_limit, self.write_batch(batch)).await
+        with_attempt_timeout(self.time_limit, self.write_batch(batch)).await
     }
 
     fn preview_request(&self, batch: &[OutgoingEvent<'_>]) -> Option<RequestPreview> {
@@ -59,13 +59,13 @@ impl SnowflakeClient {
         let build = |types: &ColumnTypes| kind.insert_request(batch, types);
         let reply = match self
             .types
-            .build_request(&table, &kind.columns, describe, build)
+            .build_request_with_column_types(&table, &kind.columns, describe, build)
             .await
         {
             Ok(request) => self.run_statement(batch, request).await,
             Err(reply) => return *reply,
         };
-        self.types.remove_if_failed(&table, &reply);
+        self.types.invalidate_if_row_rejected(&table, &reply);
         reply
     }
 
@@ -78,7 +78,7 @@ impl SnowflakeClient {
         let request = kind.statement_request(&format!("DESCRIBE TABLE {table}"), Map::new());
         let now = batch.first().map(|dispatch| dispatch.now);
         let (reply, body) = self.http.send_and_read_body(request, now, 0).await;
-        if classify(&SPEC, &reply) != Outcome::Delivered {
+        if classify_send_result(&SPEC, &reply) != Outcome::Delivered {
             return Err(Box::new(reply));
         }
         let unreadable = || {

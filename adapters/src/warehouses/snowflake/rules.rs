@@ -3,7 +3,7 @@
 
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Condition, OutcomeClass, OutcomeRule, rule};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, rule_without_effect};
 use crate::warehouses::{permanent_rule, throttle_rule, transient_rule};
 
 /// Snowflake's code for a statement that is still running.
@@ -103,94 +103,94 @@ pub(super) const RULES: &[OutcomeRule] = &[
         "the role does not exist, or is not granted to the user",
     ),
     permanent_rule("100078", Cause::TooLarge, "a value is too long for its column"),
-    rule(
-        Condition::CodePrefix("3943"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("3943"),
         OutcomeClass::Permanent(Cause::Auth),
         "the private key does not match the user's `RSA_PUBLIC_KEY`",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 02"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 02"),
         OutcomeClass::Permanent(Cause::Missing),
         "a Snowflake object, such as the database, schema or table, does not exist",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 08004"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 08004"),
         OutcomeClass::Permanent(Cause::Auth),
         "Snowflake rejected the connection",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 08"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 08"),
         OutcomeClass::Transient(Cause::Network),
         "a connection inside Snowflake failed",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 0A"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 0A"),
         OutcomeClass::Permanent(Cause::Missing),
         "the table does not support the SQL statement that Pushrail uses to write rows",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 22001"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 22001"),
         OutcomeClass::Permanent(Cause::TooLarge),
         "a value is too long for its column",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 22"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 22"),
         OutcomeClass::Permanent(Cause::Rejected),
         "a value does not fit its column",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 23"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 23"),
         OutcomeClass::Permanent(Cause::Rejected),
         "a row violates a constraint of the table",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 28"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 28"),
         OutcomeClass::Permanent(Cause::Auth),
         "Snowflake could not authenticate the user",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 40"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 40"),
         OutcomeClass::Transient(Cause::Server),
         "Snowflake rolled back the transaction that writes the rows",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 42501"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 42501"),
         OutcomeClass::Permanent(Cause::Auth),
         "the role lacks a privilege that is needed to write to the table",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 42"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 42"),
         OutcomeClass::Permanent(Cause::Missing),
         "Snowflake could not compile the SQL statement; check that the settings match the table and its columns",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 53"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 53"),
         OutcomeClass::Transient(Cause::Server),
         "Snowflake is short of resources",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 54"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 54"),
         OutcomeClass::Permanent(Cause::TooLarge),
         "the SQL statement that writes the batch exceeds one of Snowflake's limits",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 57"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 57"),
         OutcomeClass::Transient(Cause::Server),
         "the statement was cancelled, or the warehouse is unavailable",
     ),
-    rule(
-        Condition::CodePrefix("sqlState 58"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("sqlState 58"),
         OutcomeClass::Transient(Cause::Server),
         "a system error occurred inside Snowflake",
     ),
     // These rules apply only to a response without a `sqlState`.
-    rule(
-        Condition::CodePrefix("1000"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("1000"),
         OutcomeClass::Permanent(Cause::Rejected),
         "a value does not fit its column",
     ),
-    rule(
-        Condition::CodePrefix("1001"),
+    rule_without_effect(
+        RuleCondition::CodePrefix("1001"),
         OutcomeClass::Permanent(Cause::Rejected),
         "a value does not fit its column",
     ),

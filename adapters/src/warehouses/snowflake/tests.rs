@@ -12,13 +12,13 @@ const KEY: &str = include_str!("../../../tests/keys/rsa.pem");
 
 fn test_api(columns: &str) -> SnowflakeApi {
     SnowflakeApi {
-        url: endpoint::parse("https://acme-prod.snowflakecomputing.com/api/v2/statements").unwrap(),
+        url: endpoint::parse_http_url("https://acme-prod.snowflakecomputing.com/api/v2/statements").unwrap(),
         user: "ACME-PROD.PUSHRAIL".to_owned(),
         issuer: String::new(),
         key: RsaSigningKey::parse(KEY).unwrap(),
         path: ["shop", "PUBLIC", "events"].map(str::to_owned),
         context: vec![("warehouse", "LOADING".to_owned()), ("role", String::new())],
-        columns: columns::parse_setting(&serde_json::from_str(columns).unwrap()).unwrap(),
+        columns: columns::parse_columns_setting(&serde_json::from_str(columns).unwrap()).unwrap(),
         batch: BATCH,
         timeout_seconds: 15,
     }
@@ -70,7 +70,8 @@ fn each_attempt_has_unique_request_id() {
 
 #[test]
 fn statement_times_out_before_attempt() {
-    let timeouts = [500, 2_000, 20_000, 120_000].map(|millis| timeout_seconds(Duration::from_millis(millis)));
+    let timeouts =
+        [500, 2_000, 20_000, 120_000].map(|millis| statement_timeout_seconds(Duration::from_millis(millis)));
 
     assert_eq!(timeouts, [1, 1, 15, 115]);
 }

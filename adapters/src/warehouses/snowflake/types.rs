@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::cells::number::NumericType;
 use crate::cells::time::{TimeFormat, TimeType};
-use crate::cells::{ColumnKind, ColumnType, ColumnTypes, split_type};
+use crate::cells::{ColumnKind, ColumnType, ColumnTypes, split_type_name_and_arguments};
 use crate::quote::snowflake_stored_name as stored_name;
 use crate::settings::columns::ColumnMapping;
 
@@ -40,7 +40,7 @@ fn cell_text(row: &Value, index: usize) -> &str {
 }
 
 fn parse_column_kind(declared: &str) -> ColumnKind {
-    let (type_name, arguments) = split_type(declared);
+    let (type_name, arguments) = split_type_name_and_arguments(declared);
     let first = arguments.first().copied();
     match type_name.split(' ').next().unwrap_or_default() {
         "varchar" => ColumnKind::Text(first.and_then(|max| usize::try_from(max).ok())),

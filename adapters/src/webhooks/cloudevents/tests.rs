@@ -8,7 +8,7 @@ use crate::samples::{assert_golden_requests, sample_event};
 
 fn test_client(mode: ContentMode) -> CloudEventsClient {
     CloudEventsClient {
-        url: endpoint::parse("https://broker.example.com/acme").unwrap(),
+        url: endpoint::parse_http_url("https://broker.example.com/acme").unwrap(),
         mode,
         source: "/pushrail/{tenant}".to_owned(),
         event_type: "com.example.{type}".to_owned(),

@@ -44,8 +44,9 @@ fn request_template(url: &str, input: &str) -> RequestTemplate {
     let settings = json!({ "url": url, "headers": headers("headers ") });
     let credential = json!({ "secret": "plain:unused", "headers": headers("hidden ") });
     let config = ValidatedConfig {
-        settings: values::validate("settings", SPEC.settings, settings.as_object().unwrap()).unwrap(),
-        credential: values::validate("credential", SPEC.credential, credential.as_object().unwrap()).unwrap(),
+        settings: values::validate_fields("settings", SPEC.settings, settings.as_object().unwrap()).unwrap(),
+        credential: values::validate_fields("credential", SPEC.credential, credential.as_object().unwrap())
+            .unwrap(),
         previous: Vec::new(),
     };
     RequestTemplate::from_config(&config).unwrap()

@@ -23,10 +23,11 @@ fn test_network() -> OutboundNetwork {
 
 fn test_config(settings: &Value, credential: &Value) -> ValidatedConfig {
     const SETTINGS: &[FieldSpec] = &[aws::AUTHENTICATION, ROLE, EXTERNAL_ID, CA_CERTIFICATE];
-    const CREDENTIAL: &[FieldSpec] = &[aws::access_key_id_field(""), aws::SECRET_ACCESS_KEY];
+    const CREDENTIAL: &[FieldSpec] = &[aws::access_key_id_field_spec(""), aws::SECRET_ACCESS_KEY];
     ValidatedConfig {
-        settings: values::validate("settings", SETTINGS, settings.as_object().unwrap()).unwrap(),
-        credential: values::validate("credential", CREDENTIAL, credential.as_object().unwrap()).unwrap(),
+        settings: values::validate_fields("settings", SETTINGS, settings.as_object().unwrap()).unwrap(),
+        credential: values::validate_fields("credential", CREDENTIAL, credential.as_object().unwrap())
+            .unwrap(),
         previous: Vec::new(),
     }
 }
@@ -43,7 +44,7 @@ fn sts_request(
     endpoint: &str,
     net: &OutboundNetwork,
 ) -> Result<HttpRequest, SendError> {
-    let endpoint = endpoint::parse(endpoint).ok();
+    let endpoint = endpoint::parse_http_url(endpoint).ok();
     let signer = AwsSigner::from_config(config, region, endpoint.as_ref(), net).unwrap();
     let KeySource::Role(role) = signer.source else {
         panic!("the destination has no role");
@@ -53,7 +54,7 @@ fn sts_request(
 
 /// Returns the URL to which the token is sent, and the token's audience.
 fn token_target(region: &str, endpoint: &str) -> (String, String) {
-    let net = test_network().with_identity(Arc::new(AudienceEchoIssuer));
+    let net = test_network().with_token_issuer(Arc::new(AudienceEchoIssuer));
     let request = sts_request(&keyless_config(), region, endpoint, &net).unwrap();
     let mut form = url::form_urlencoded::parse(&request.body);
     let (_, token) = form.find(|(name, _)| name == "WebIdentityToken").unwrap();
@@ -205,8 +206,8 @@ fn rejects_settings_of_other_auth_method() {
 
 #[test]
 fn signing_again_replaces_old_signature() {
-    let url = endpoint::parse("https://store.example/").unwrap();
-    let unsigned = sts::build_request(&url, "Action", "role", ("", ""));
+    let url = endpoint::parse_http_url("https://store.example/").unwrap();
+    let unsigned = sts::build_assume_role_request(&url, "Action", "role", ("", ""));
     let with = |request, name: &str| {
         let keys = Credentials::new(name, name, Some(name.to_owned()), None, "test");
         sign(

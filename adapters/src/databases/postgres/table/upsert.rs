@@ -3,7 +3,7 @@
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, Error};
 
-use super::{BatchInsert, RowOutcome, TableSchema, quoted_list};
+use super::{BatchInsert, RowOutcome, TableSchema, quote_identifier_list};
 use crate::adapter::OutgoingEvent;
 use crate::databases::postgres::parameter::{ParameterEncoding, with_declared_types};
 use crate::databases::upsert::EVENT_ID_PREFIX;
@@ -34,7 +34,7 @@ impl BatchInsert<'_> {
             {
                 Ok(_) if is_test => {}
                 Ok(rows) => {
-                    for (row, is_returned) in stored.iter_mut().zip(self.match_event_ids(&rows)?) {
+                    for (row, is_returned) in stored.iter_mut().zip(self.event_presence_in_rows(&rows)?) {
                         if is_returned {
                             *row = RowOutcome::Inserted;
                         }
@@ -77,11 +77,11 @@ impl BatchInsert<'_> {
             "INSERT INTO {} AS stored ({}) VALUES {rows} ON CONFLICT ({}) DO UPDATE SET {} \
              WHERE ({old} > {new} AND substr({old}, 1, {}) = '{EVENT_ID_PREFIX}') IS NOT TRUE RETURNING {}",
             self.table,
-            quoted_list(self.columns.keys()),
-            quoted_list(&key.columns),
+            quote_identifier_list(self.columns.keys()),
+            quote_identifier_list(&key.columns),
             assignments.join(", "),
             EVENT_ID_PREFIX.len(),
-            schema.text_expression(&key.id_column),
+            schema.column_as_text_sql(&key.id_column),
         )
     }
 }

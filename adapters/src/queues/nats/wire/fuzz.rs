@@ -31,7 +31,7 @@ fn publish(server: &[u8]) -> Result<Vec<PublishResponse>, String> {
             .publish(&[&message, &message], MessageIdFormat::Event)
             .await?;
         if responses[0].has_code(&[NO_RESPONDERS]) {
-            responses[0] = connection.find_stream("orders").await?;
+            responses[0] = connection.query_streams_for_subject("orders").await?;
         }
         Ok(responses)
     };
@@ -100,7 +100,7 @@ fn parses_any_ack_within_limits() {
         .with_memory_limit(1024 * 1024, 160)
         .run(|body| {
             assert_detail_is_short(&parse_ack(0, body));
-            assert_detail_is_short(&parse_stream_names(0, body));
+            assert_detail_is_short(&diagnose_from_stream_names(0, body));
         });
 }
 
