@@ -99,7 +99,10 @@ async fn run_node(data: &Path, target_index: u64) {
         peer: peer.to_string(),
         ..NodeAddresses::default()
     };
-    replica.init(BTreeMap::from([(NODE, addresses)])).await.unwrap();
+    replica
+        .init_cluster(BTreeMap::from([(NODE, addresses)]))
+        .await
+        .unwrap();
     let start = started_at.elapsed();
     let started = resident_memory_mib();
     let started_at = Instant::now();

@@ -6,4 +6,4 @@ pub mod restore;
 pub(crate) mod stores;
 
 pub use crate::local::SECRETS_DIR;
-pub use crate::local::offline::{discard_interrupted, has_identity};
+pub use crate::local::offline::{discard_partly_created_node, has_identity};

@@ -43,7 +43,7 @@ pub fn free_bytes(path: &Path) -> Option<u64> {
 /// A voter whose report omits disk space, as reports from the first release do, is assumed to have room. A voter
 /// without a recent report is not counted as having room, because it cannot help to form a majority in place of a voter
 /// whose disk is full.
-pub(crate) fn is_reserve_reached(
+pub(crate) fn is_cluster_out_of_space(
     reports: &[(Option<DiskSpace>, Duration)],
     unreported: usize,
 ) -> Option<bool> {
@@ -95,7 +95,7 @@ mod tests {
         };
         let [room, low, unknown] = [disk(10), disk(9), None].map(|disk| (disk, Duration::ZERO));
         let silent = (disk(99), REPORT_TTL);
-        let reached = |reports: &[_]| is_reserve_reached(reports, 0).unwrap();
+        let reached = |reports: &[_]| is_cluster_out_of_space(reports, 0).unwrap();
 
         assert!(!reached(&[room, room, low]));
         assert!(!reached(&[unknown, unknown, low]));
@@ -105,10 +105,10 @@ mod tests {
         assert!(reached(&[room, room, low, low]));
         assert!(reached(&[low]));
         // A new leader decides as soon as the missing reports cannot change the result.
-        assert_eq!(is_reserve_reached(&[low], 2), None);
-        assert_eq!(is_reserve_reached(&[room], 2), None);
-        assert_eq!(is_reserve_reached(&[room, low], 1), None);
-        assert_eq!(is_reserve_reached(&[low, low], 1), Some(true));
-        assert_eq!(is_reserve_reached(&[room, room], 1), Some(false));
+        assert_eq!(is_cluster_out_of_space(&[low], 2), None);
+        assert_eq!(is_cluster_out_of_space(&[room], 2), None);
+        assert_eq!(is_cluster_out_of_space(&[room, low], 1), None);
+        assert_eq!(is_cluster_out_of_space(&[low, low], 1), Some(true));
+        assert_eq!(is_cluster_out_of_space(&[room, room], 1), Some(false));
     }
 }

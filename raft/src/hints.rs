@@ -146,7 +146,7 @@ impl ChangeSubscription {
     /// hints were dropped, and after a snapshot was installed.
     ///
     /// Order: call this before creating the view from which the changed rows are read.
-    pub fn take(&mut self) -> Option<Vec<Hint>> {
+    pub fn take_hints(&mut self) -> Option<Vec<Hint>> {
         let mut hints = Vec::new();
         loop {
             match self.channel.try_recv() {
@@ -218,14 +218,14 @@ mod tests {
     fn subscriber_detects_incomplete_changes() {
         let sender = HintSender::default();
         let mut changes = sender.subscribe_changes();
-        assert_eq!(changes.take(), None);
+        assert_eq!(changes.take_hints(), None);
 
         sender.send((0..=CHANNEL_CAPACITY).map(|_| due_hint(1)).chain([shard_hint(2)]));
-        assert_eq!(changes.take(), Some(vec![shard_hint(2)]));
+        assert_eq!(changes.take_hints(), Some(vec![shard_hint(2)]));
         sender.send((0..=CHANNEL_CAPACITY).map(|_| shard_hint(1)));
-        assert_eq!(changes.take(), None);
+        assert_eq!(changes.take_hints(), None);
         sender.notify_state_replaced();
-        assert_eq!(changes.take(), None);
-        assert_eq!(changes.take(), Some(Vec::new()));
+        assert_eq!(changes.take_hints(), None);
+        assert_eq!(changes.take_hints(), Some(Vec::new()));
     }
 }

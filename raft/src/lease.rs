@@ -93,7 +93,7 @@ impl LeaseView {
 
     /// Returns the state's time, which is the value that the leader last announced plus the time elapsed since then. It
     /// never decreases, and is zero before the first announcement.
-    pub fn state_now(&self) -> Timestamp {
+    pub fn state_time_now(&self) -> Timestamp {
         let extrapolated = self.announced.map_or(0, |announced| {
             announced.state_time.plus(self.elapsed_since(announced.at)).0
         });
@@ -105,7 +105,7 @@ impl LeaseView {
     ///
     /// This is the wall clock time according to a majority of the nodes, as the leader last announced it, plus the time
     /// elapsed since then. The local clock, which may be wrong, is used only until a leader first responds.
-    pub fn wall_now(&self) -> Timestamp {
+    pub fn wall_time_now(&self) -> Timestamp {
         self.announced.map_or_else(
             || self.clock.wall(),
             |announced| announced.time_of_day.plus(self.elapsed_since(announced.at)),
@@ -225,7 +225,7 @@ impl LeaseTracker {
             lease_state.catching_up = CatchUpProgress::default();
         }
         if expired_at_leader || grant.length.is_zero() {
-            lease_state.catching_up.observe_commit(grant.commit, now);
+            lease_state.catching_up.start_round_if_idle(grant.commit, now);
             return;
         }
         lease_state.catching_up = CatchUpProgress::default();
@@ -277,20 +277,20 @@ impl LeaseTracker {
         reported.fence = reported.fence.max(fence);
     }
 
-    pub(crate) fn report_work(&self, work: PendingWork) {
+    pub(crate) fn report_pending_work(&self, work: PendingWork) {
         self.reported.lock().unwrap_or_else(PoisonError::into_inner).work = work;
     }
 
-    pub(crate) fn report_disk(&self, disk: Option<DiskSpace>) {
+    pub(crate) fn report_disk_space(&self, disk: Option<DiskSpace>) {
         self.reported.lock().unwrap_or_else(PoisonError::into_inner).disk = disk;
     }
 
-    pub(crate) fn report_certificates(&self, certificates: CertificateExpiry) {
+    pub(crate) fn report_certificate_expiry(&self, certificates: CertificateExpiry) {
         let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
         reported.certificates = certificates;
     }
 
-    pub(crate) fn report_locked_destinations(&self, count: u64) {
+    pub(crate) fn report_undecryptable_destinations(&self, count: u64) {
         let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
         reported.locked_destinations = count;
     }
@@ -310,7 +310,7 @@ impl LeaseTracker {
     /// older than the length of a lease.
     pub(crate) fn delivery_lag(&self) -> Duration {
         if self
-            .time_since_response()
+            .time_since_leader_response()
             .is_none_or(|time| time >= LEASE_DURATION)
         {
             return Duration::ZERO;
@@ -339,7 +339,7 @@ impl LeaseTracker {
     }
 
     /// Records that this node has withdrawn or returned, and notifies the leader immediately.
-    pub(crate) fn set_withdrawn(&self, withdrawn: Option<Fault>) {
+    pub(crate) fn set_withdrawal_cause(&self, withdrawn: Option<Fault>) {
         self.reported
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -363,7 +363,7 @@ impl LeaseTracker {
     }
 
     /// Returns the time since a leader with a majority last responded, or `None` if none ever has.
-    pub(crate) fn time_since_response(&self) -> Option<Duration> {
+    pub(crate) fn time_since_leader_response(&self) -> Option<Duration> {
         let lease_state = self.lease_state.lock().unwrap_or_else(PoisonError::into_inner);
         let announced = lease_state.announced?;
         Some(self.clock.monotonic().saturating_duration_since(announced.at))

@@ -135,7 +135,7 @@ impl DataDir {
             })?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 foreign()?;
-                return Self::create(root, node, lock);
+                return Self::begin_creation(root, node, lock);
             }
             Err(source) => return Err(io(source)),
         };
@@ -173,7 +173,7 @@ impl DataDir {
         let parts = [
             dir.log_path(),
             dir.watermark_path(),
-            dir.seals_path(),
+            dir.log_checksums_path(),
             dir.state_path(),
             dir.snapshots_path(),
         ];
@@ -191,14 +191,14 @@ impl DataDir {
     /// Order: call this only after verifying that the log belongs to this directory. That verification accepts log
     /// files whose boot number is at most the saved one. If the new number were saved first, it would accept log files
     /// that it should reject.
-    pub(crate) fn record_boot(&mut self) -> Result<(), StartError> {
+    pub(crate) fn save_boot_number(&mut self) -> Result<(), StartError> {
         self.identity.boot = self.origin.now;
         self.save_identity()
     }
 
     /// Performs the first of the two steps that create a data directory: writes an identity record marked as
     /// incomplete, then creates the other files.
-    fn create(root: &Path, node: NodeId, lock: File) -> Result<Self, StartError> {
+    fn begin_creation(root: &Path, node: NodeId, lock: File) -> Result<Self, StartError> {
         let boot = initial_boot_number();
         let directory = rand::random();
         let dir = Self {
@@ -226,8 +226,8 @@ impl DataDir {
             for part in [dir.log_path(), dir.state_path(), dir.snapshots_path()] {
                 fs::create_dir_all(part)?;
             }
-            Watermark::create(&dir.watermark_path(), &dir.origin()).map_err(io::Error::other)?;
-            ChecksumFile::create(&dir.seals_path(), &dir.origin())?;
+            Watermark::create(&dir.watermark_path(), &dir.log_origin()).map_err(io::Error::other)?;
+            ChecksumFile::create(&dir.log_checksums_path(), &dir.log_origin())?;
             File::open(root)?.sync_all()?;
             // Sync the parent directory too, so that the entry for the new directory survives a power failure.
             match root.parent() {
@@ -241,14 +241,14 @@ impl DataDir {
 
     /// Marks the directory as completely created and this start as successful. Call this once the log and the state are
     /// open. From now on, copies of the log from earlier starts are rejected.
-    pub(crate) fn mark_complete(&mut self) -> Result<(), StartError> {
+    pub(crate) fn mark_creation_complete(&mut self) -> Result<(), StartError> {
         self.identity.complete = true;
         self.identity.completed_boot = self.identity.boot;
         self.save_identity()
     }
 
     /// Returns the directory ID and boot numbers that the log's files must match.
-    pub(crate) fn origin(&self) -> LogOrigin {
+    pub(crate) fn log_origin(&self) -> LogOrigin {
         self.origin
     }
 
@@ -258,12 +258,12 @@ impl DataDir {
     }
 
     /// Returns the boot number of this start, which is greater than all previous ones.
-    pub(crate) fn boot(&self) -> BootId {
+    pub(crate) fn boot_number(&self) -> BootId {
         BootId(self.identity.boot)
     }
 
     /// Returns the ID of this node's cluster, if known.
-    pub(crate) fn cluster(&self) -> Option<u128> {
+    pub(crate) fn cluster_id(&self) -> Option<u128> {
         self.identity.cluster
     }
 
@@ -286,7 +286,7 @@ impl DataDir {
     }
 
     /// Records that the cluster uses data format `format`, so that older binaries reject the directory from now on.
-    pub(crate) fn raise_format(&mut self, format: u32) -> Result<(), StartError> {
+    pub(crate) fn raise_data_format(&mut self, format: u32) -> Result<(), StartError> {
         if self.version >= identity_version_for_format(format) {
             return Ok(());
         }
@@ -356,7 +356,7 @@ impl DataDir {
     }
 
     /// Returns the path of the file that stores the checksums of the full log files.
-    pub(crate) fn seals_path(&self) -> PathBuf {
+    pub(crate) fn log_checksums_path(&self) -> PathBuf {
         self.root.join("seals")
     }
 
@@ -387,7 +387,7 @@ impl DataDir {
 ///
 /// The cluster recognizes an outdated copy by its low boot number. Each start increases that number, so without the
 /// marker the cluster would accept the copy after enough restarts.
-pub(crate) fn mark_outdated(dir: &Mutex<Option<DataDir>>, evidence: &str) -> String {
+pub(crate) fn mark_as_outdated_copy(dir: &Mutex<Option<DataDir>>, evidence: &str) -> String {
     let reason = format!(
         "the directory is an outdated copy, and lacks data that this node has acknowledged ({evidence})"
     );

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use crate::error::{FailureCause, FatalError, REMOVED_ADVICE, StartError, format_error_chain};
 use crate::lease::LeaseTracker;
 use crate::lease::table::LeaseTable;
-use crate::local::{DataDir, mark_outdated};
+use crate::local::{DataDir, mark_as_outdated_copy};
 use crate::log::store::LogStore;
 use crate::metrics;
 use crate::peer::connections::PeerRegistry;
@@ -32,7 +32,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The cluster's ID, its data format or the right to vote could not be recorded in the data directory.
 #[derive(Debug, thiserror::Error)]
-enum JoinError {
+enum RecordMembershipError {
     #[error(transparent)]
     State(#[from] StoreError),
     #[error(transparent)]
@@ -142,10 +142,10 @@ impl RaftMonitor {
                 self.report_failure(self.record_removal());
                 return;
             }
-            if let Some(reason) = self.peers.superseded_reason() {
+            if let Some(reason) = self.peers.outdated_data_dir_reason() {
                 self.report_failure(FatalError {
                     cause: FailureCause::Outdated,
-                    reason: mark_outdated(&self.dir, reason),
+                    reason: mark_as_outdated_copy(&self.dir, reason),
                 });
                 return;
             }
@@ -185,7 +185,7 @@ impl RaftMonitor {
             .filter(|node| *node != self.peers.local_id())
             .collect();
         let theirs = self.peers.detect_foreign_cluster(&others)?;
-        let ours = self.peers.cluster().unwrap_or_default();
+        let ours = self.peers.cluster_id().unwrap_or_default();
         Some(format!(
             "the data directory belongs to cluster {ours:032x}, but the nodes at all its peer addresses belong to \
              cluster {theirs:032x}; start this node with the correct directory, or with the addresses of its own \
@@ -195,22 +195,22 @@ impl RaftMonitor {
 
     /// Records the cluster's ID and data format once the state has them, and enables voting once this node has caught
     /// up. Returns whether the cluster ID is on disk.
-    fn record_cluster_membership(&self) -> Result<bool, JoinError> {
+    fn record_cluster_membership(&self) -> Result<bool, RecordMembershipError> {
         let mut dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(dir) = dir.as_mut() else { return Ok(true) };
-        if dir.cluster().is_none() {
-            let row = query::cluster(&self.state.view())?;
+        if dir.cluster_id().is_none() {
+            let row = query::cluster_identity(&self.state.view())?;
             let Some(row) = row else { return Ok(false) };
             dir.set_cluster_id(row.cluster)?;
             self.peers.set_cluster_id(row.cluster);
         }
-        let format = query::format(&self.state.view())?;
-        dir.raise_format(format)?;
+        let format = query::data_format(&self.state.view())?;
+        dir.raise_data_format(format)?;
         // A usable lease proves that this node has caught up, because it must first have applied everything that was
         // committed when the lease was granted.
         let lease = self
             .lease
-            .view(self.state.applied_index(), self.state.generation());
+            .view(self.state.applied_index(), self.state.database_generation());
         if !dir.can_vote() && lease.valid_until.is_some() {
             dir.allow_voting()?;
             self.peers.allow_voting();
@@ -228,12 +228,15 @@ impl RaftMonitor {
             u64::from(core.state == ServerState::Leader && !is_deposed),
         );
         set_gauge(metrics::RAFT_TERM, core.current_term);
-        let (log_bytes, log_entries) = self.log.size();
+        let (log_bytes, log_entries) = self.log.bytes_and_entry_count();
         set_gauge(metrics::RAFT_LOG_BYTES, log_bytes);
         set_gauge(metrics::RAFT_LOG_ENTRIES, log_entries);
         let snapshot = core.snapshot.map_or(0, |id| id.index);
         set_gauge(metrics::RAFT_SNAPSHOT_INDEX, snapshot);
-        let remaining = self.lease.view(applied, self.state.generation()).remaining();
+        let remaining = self
+            .lease
+            .view(applied, self.state.database_generation())
+            .remaining();
         ::metrics::gauge!(metrics::LEASE_REMAINING_SECONDS).set(remaining.as_secs_f64());
         set_gauge(metrics::DRAINED, u64::from(self.lease.local_status().drained));
     }

@@ -150,7 +150,7 @@ pub(crate) struct QueuedCommand {
 
 impl QueuedCommand {
     /// Returns the size and weight that this command adds to a batch.
-    pub(crate) fn cost(&self) -> BatchCost {
+    pub(crate) fn size_and_weight(&self) -> BatchCost {
         BatchCost {
             bytes: self.command.len(),
             weight: self.weight,
@@ -160,7 +160,7 @@ impl QueuedCommand {
 
 impl BatcherHandle {
     /// Announces that a command will be proposed soon.
-    pub(crate) fn announce_proposal(&self) -> UpcomingProposalGuard {
+    pub(crate) fn announce_upcoming_proposal(&self) -> UpcomingProposalGuard {
         self.announcements.add()
     }
 
@@ -172,12 +172,12 @@ impl BatcherHandle {
         required_term: Option<u64>,
         deadline: Instant,
     ) -> ProposeResult {
-        self.propose_together(command, Vec::new(), required_term, deadline)
+        self.propose_with_extra_commands(command, Vec::new(), required_term, deadline)
             .await
     }
 
     /// Proposes `followers` directly after `command` in the same batch, and returns the result of `command`.
-    pub(crate) async fn propose_together(
+    pub(crate) async fn propose_with_extra_commands(
         &self,
         command: Command,
         mut followers: Vec<Command>,

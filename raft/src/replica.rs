@@ -18,7 +18,7 @@ pub use pushrail_rocks::RocksProperties;
 use tokio::time::Instant;
 
 use crate::config::{PROPOSE_DEADLINE, ReplicaConfig};
-use crate::directory::backup::BackupSource;
+use crate::directory::backup::BackupCheckpoint;
 use crate::error::{FatalError, IneligibleMember, InitError, ProposeError, ReadError, StartError};
 use crate::hints::{ChangeSubscription, HintStream};
 use crate::lease::LeaseView;
@@ -68,7 +68,7 @@ impl Replica {
     ///
     /// No cluster is formed unless every member responds at its address and agrees. The call succeeds once this node's
     /// state has the cluster ID, and takes at most five seconds.
-    pub async fn init(&self, members: BTreeMap<NodeId, NodeAddresses>) -> Result<(), InitError> {
+    pub async fn init_cluster(&self, members: BTreeMap<NodeId, NodeAddresses>) -> Result<(), InitError> {
         let deadline = Instant::now() + PROPOSE_DEADLINE;
         membership::validate_members(&members)?;
         self.parts.bootstrapper.collect_agreements(&members).await?;
@@ -76,7 +76,7 @@ impl Replica {
         let command = Command::InitCluster(InitCluster {
             cluster: rand::random(),
             hash_key: rand::random(),
-            format: self.parts.bootstrapper.common_format(&members).await,
+            format: self.parts.bootstrapper.newest_common_data_format(&members).await,
         });
         let proposed = self
             .propose_with_deadline(command, deadline)
@@ -112,8 +112,8 @@ impl Replica {
 
     /// Announces that a command will be proposed right after the returned guard is dropped. While the guard exists and
     /// an earlier batch is in flight, other commands wait so that they can share a batch with the announced command.
-    pub fn announce_proposal(&self) -> UpcomingProposalGuard {
-        self.parts.batcher.announce_proposal()
+    pub fn announce_upcoming_proposal(&self) -> UpcomingProposalGuard {
+        self.parts.batcher.announce_upcoming_proposal()
     }
 
     /// Proposes a command through the current leader and returns its result within five seconds.
@@ -137,7 +137,7 @@ impl Replica {
     /// Like [`Replica::propose_with_deadline`], but adds the commands in `followers` to the same entry, so that no
     /// reader sees a state between the commands. The additional commands are applied even if `command` is rejected, and
     /// their responses are discarded.
-    pub async fn propose_together(
+    pub async fn propose_in_same_entry(
         &self,
         command: Command,
         followers: Vec<Command>,
@@ -146,7 +146,7 @@ impl Replica {
         let deadline = deadline.min(Instant::now() + PROPOSE_DEADLINE);
         self.parts
             .batcher
-            .propose_together(command, followers, None, deadline)
+            .propose_with_extra_commands(command, followers, None, deadline)
             .await
     }
 
@@ -192,11 +192,12 @@ impl Replica {
         deadline: Instant,
         query: impl FnOnce(&StateView) -> T + Send + 'static,
     ) -> Result<QueryResult<T>, ReadError> {
-        self.read_prepared(freshness, deadline, async { query }).await
+        self.read_with_deferred_query(freshness, deadline, async { query })
+            .await
     }
 
     /// Like [`Replica::read_with_deadline`], but awaits `prepare` to get the query once the state is fresh enough.
-    pub async fn read_prepared<T: Send + 'static, Q: FnOnce(&StateView) -> T + Send + 'static>(
+    pub async fn read_with_deferred_query<T: Send + 'static, Q: FnOnce(&StateView) -> T + Send + 'static>(
         &self,
         freshness: Freshness,
         deadline: Instant,
@@ -211,11 +212,11 @@ impl Replica {
             let age = if confirmed {
                 Some(parts.clock.monotonic().saturating_duration_since(started_at))
             } else {
-                parts.lease.max_staleness(view.applied())
+                parts.lease.max_staleness(view.applied_index())
             };
             QueryResult {
                 value: query(&view),
-                token: view.token(),
+                token: view.consistency_token(),
                 age,
             }
         })
@@ -256,7 +257,9 @@ impl Replica {
     /// time.
     pub fn lease(&self) -> LeaseView {
         let state = &self.parts.state;
-        self.parts.lease.view(state.applied_index(), state.generation())
+        self.parts
+            .lease
+            .view(state.applied_index(), state.database_generation())
     }
 
     /// Returns the lease for an attempt that was selected from a view at `index`.
@@ -264,8 +267,10 @@ impl Replica {
     /// If the lease expired and was granted again, it is valid for the attempt only if that view includes everything
     /// that was committed at the time of the new grant. It is not enough for this node to have applied those entries
     /// after the view was created.
-    pub fn lease_at(&self, index: LogIndex) -> LeaseView {
-        self.parts.lease.view(index, self.parts.state.generation())
+    pub fn lease_for_view_index(&self, index: LogIndex) -> LeaseView {
+        self.parts
+            .lease
+            .view(index, self.parts.state.database_generation())
     }
 
     /// Waits until the owner of `shard` can no longer start attempts on a state older than `index`, or has no lease.
@@ -282,13 +287,13 @@ impl Replica {
     }
 
     /// Subscribes to future changes of destinations, destination health and shards. This is meant for periodic tasks.
-    pub fn subscribe_changes(&self) -> ChangeSubscription {
+    pub fn subscribe_change_hints(&self) -> ChangeSubscription {
         self.parts.hints.subscribe_changes()
     }
 
     /// Returns the longest delivery lag that any member reports. The lag is how late a node starts deliveries because
     /// it is short of CPU.
-    pub fn delivery_lag(&self) -> Duration {
+    pub fn max_member_delivery_lag(&self) -> Duration {
         self.parts.lease.delivery_lag()
     }
 
@@ -298,12 +303,12 @@ impl Replica {
     }
 
     /// Returns this node's ID.
-    pub fn node(&self) -> NodeId {
+    pub fn node_id(&self) -> NodeId {
         self.parts.node
     }
 
     /// Returns the binary that this node runs.
-    pub fn build(&self) -> Option<&BuildInfo> {
+    pub fn build_info(&self) -> Option<&BuildInfo> {
         self.parts.build.as_ref()
     }
 
@@ -323,7 +328,7 @@ impl Replica {
             boot: self.parts.boot,
             cluster: self.parts.cluster_id(),
             initialised: core.membership_config.nodes().next().is_some(),
-            contacted: self.parts.peers.was_contacted(),
+            contacted: self.parts.peers.was_contacted_as_member(),
             can_vote: self.parts.peers.can_vote(),
             role: if failed.is_some() {
                 RaftRole::Stopped
@@ -353,7 +358,7 @@ impl Replica {
 
     /// Returns what the leader knows about the members, or `None` if this node is not the leader. Use
     /// [`Replica::propose_as_leader`] to propose commands that are based on this information.
-    pub fn leadership(&self) -> Option<LeaderView> {
+    pub fn leader_view(&self) -> Option<LeaderView> {
         let (term, since) = self.parts.lease_table.current_leadership()?;
         let now = self.parts.clock.monotonic();
         let known = self.parts.lease_table.members();
@@ -386,7 +391,11 @@ impl Replica {
     ///
     /// Drop the guard once the reassignment is applied on this node. Returns `None` if an owner may hold a lease again
     /// or this node no longer leads in `term`. The caller must then plan the reassignment again.
-    pub fn begin_reassignment(&self, term: u64, owners: &BTreeSet<NodeId>) -> Option<ReassignmentGuard> {
+    pub fn block_leases_for_reassignment(
+        &self,
+        term: u64,
+        owners: &BTreeSet<NodeId>,
+    ) -> Option<ReassignmentGuard> {
         let now = self.parts.clock.monotonic();
         self.parts.lease_table.begin_reassignment(term, owners, now)
     }
@@ -402,13 +411,13 @@ impl Replica {
     }
 
     /// Takes this node out of service. Its shards and leadership move to other nodes, and stay away until
-    /// [`Replica::resume`] is called or the node restarts. The node keeps serving requests, voting and replicating.
+    /// [`Replica::return_to_service`] is called or the node restarts. The node keeps serving requests, voting and replicating.
     pub fn drain(&self) {
         self.parts.lease.set_drained(true);
     }
 
     /// Returns this node to service. A withdrawn node returns as soon as its fault has ended.
-    pub fn resume(&self) {
+    pub fn return_to_service(&self) {
         self.parts.health.end_probation();
         self.parts.lease.set_drained(false);
     }
@@ -424,8 +433,8 @@ impl Replica {
     }
 
     /// Whether the cluster was restored and has not been resumed yet. Nothing may be delivered until then.
-    pub fn is_awaiting_resume(&self) -> bool {
-        self.parts.is_awaiting_resume()
+    pub fn is_paused_after_restore(&self) -> bool {
+        self.parts.is_paused_after_restore()
     }
 
     /// Whether the leader has found that fewer than a majority of voters have more free disk space than their reserve.
@@ -440,14 +449,14 @@ impl Replica {
     }
 
     /// Creates a checkpoint of this node's current state for a backup. This blocks on disk I/O.
-    pub fn backup_source(&self) -> Result<BackupSource, StoreError> {
-        BackupSource::new(self.parts.snapshots.create_checkpoint()?)
+    pub fn create_backup_checkpoint(&self) -> Result<BackupCheckpoint, StoreError> {
+        BackupCheckpoint::new(self.parts.snapshots.create_checkpoint()?)
     }
 
     /// Returns the database's metrics. This also detects failed background writes, and then stops the replica. Call it
     /// periodically, so that even an idle replica notices such a failure.
-    pub fn store_properties(&self) -> Result<RocksProperties, StoreError> {
-        self.parts.state.properties()
+    pub fn poll_store_metrics(&self) -> Result<RocksProperties, StoreError> {
+        self.parts.state.poll_store_metrics()
     }
 
     /// Resolves with the reason if the replica fails. The process must then exit with a non-zero status. Never resolves

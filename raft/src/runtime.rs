@@ -6,10 +6,10 @@ use std::sync::{Arc, LazyLock};
 
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 
-/// Half of the threads that Tokio starts for blocking work. Once all are taken, `wait_for_disk` has no effect.
+/// Half of the threads that Tokio starts for blocking work. Once all are taken, `run_blocking_read` has no effect.
 const DISK_READS_MAX: usize = 256;
 
-/// Each running call of `wait_for_disk` holds a clone.
+/// Each running call of `run_blocking_read` holds a clone.
 static DISK_READS: LazyLock<Arc<()>> = LazyLock::new(Arc::default);
 
 thread_local! {
@@ -19,7 +19,7 @@ thread_local! {
 
 /// Runs a read that may wait for the disk. On the process's main runtime, another thread takes over this thread's
 /// tasks meanwhile. A hung disk would otherwise block all its threads, and with them the liveness probe.
-pub(crate) fn wait_for_disk<T>(read: impl FnOnce() -> T) -> T {
+pub(crate) fn run_blocking_read<T>(read: impl FnOnce() -> T) -> T {
     let is_multi_thread = |runtime: Handle| runtime.runtime_flavor() == RuntimeFlavor::MultiThread;
     if !IS_DEDICATED.get() && Handle::try_current().is_ok_and(is_multi_thread) {
         let _counted = Arc::clone(&DISK_READS);

@@ -80,7 +80,7 @@ type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send + '
 
 impl PeerService {
     /// Returns a call's incoming messages for as long as the caller is still admitted and the node is running.
-    fn validated_stream<T: Send + 'static>(
+    fn stream_while_peer_admitted<T: Send + 'static>(
         &self,
         headers: MessageHeaders,
         messages: Streaming<T>,
@@ -110,7 +110,7 @@ impl PeerService {
         let response = loop {
             match timeout(HEARTBEAT_WAIT, &mut appending).await {
                 Ok(response) => break response.map_err(stopped_status)?,
-                Err(_) if self.can_confirm_leader(vote, previous) => {
+                Err(_) if self.can_ack_heartbeat_early(vote, previous) => {
                     return Ok(calls::append_result_to_proto(&Ok(previous), sequence));
                 }
                 Err(_) => {}
@@ -124,7 +124,7 @@ impl PeerService {
             && self.peers.can_vote()
         {
             let evidence = format!("log entry {} is missing", missing.index);
-            self.peers.mark_superseded(evidence);
+            self.peers.mark_data_dir_outdated(evidence);
         }
         Ok(calls::append_result_to_proto(&result, sequence))
     }
@@ -134,10 +134,10 @@ impl PeerService {
     ///
     /// The acknowledgement claims only that this node has voted for no later leader, and still has the entry `previous`,
     /// which it synced earlier. A vote is in the log before it is granted, so the log shows both.
-    fn can_confirm_leader(&self, vote: Vote, previous: Option<LogId>) -> bool {
+    fn can_ack_heartbeat_early(&self, vote: Vote, previous: Option<LogId>) -> bool {
         self.log.vote() == Some(vote)
             && self.log.last_log_id() >= previous
-            && self.log.stopwatches().running_for() < SYNC_HANG
+            && self.log.sync_stopwatches().oldest_running_duration() < SYNC_HANG
     }
 }
 
@@ -154,7 +154,7 @@ impl Peer for PeerService {
     ) -> Result<Response<proto::Introduction>, Status> {
         Ok(Response::new(proto::Introduction {
             health: probe::handle_probe(&request, &self.peers, &self.health),
-            ..self.bootstrapper.introduction()
+            ..self.bootstrapper.identity_message()
         }))
     }
 
@@ -184,7 +184,7 @@ impl Peer for PeerService {
         let gate = Arc::clone(self.receiver.append_lock());
         // A malformed message ends the stream. The leader then resumes from this node's last known position.
         let requests = self
-            .validated_stream(headers, request.into_inner())
+            .stream_while_peer_admitted(headers, request.into_inner())
             .map(move |message| {
                 let message = message.ok()?;
                 let previous_sum = message.previous_sum;
@@ -213,7 +213,7 @@ impl Peer for PeerService {
         request: Request<Streaming<proto::AppendRequest>>,
     ) -> Result<Response<Self::HeartbeatStream>, Status> {
         let headers = self.peers.validate_request(request.metadata())?;
-        let requests = self.validated_stream(headers, request.into_inner());
+        let requests = self.stream_while_peer_admitted(headers, request.into_inner());
         let responses = stream::unfold((requests, self.clone()), |(mut requests, service)| async move {
             let response = service.handle_heartbeat(requests.next().await?).await;
             Some((response, (requests, service)))
@@ -226,7 +226,7 @@ impl Peer for PeerService {
         request: Request<Streaming<proto::SnapshotPart>>,
     ) -> Result<Response<Self::SnapshotStream>, Status> {
         let headers = self.peers.validate_request(request.metadata())?;
-        let parts = self.validated_stream(headers, request.into_inner());
+        let parts = self.stream_while_peer_admitted(headers, request.into_inner());
         let (file_requests, outbound) = mpsc::channel(1);
         let receiver = self.receiver.clone();
         tokio::spawn(async move { receiver.receive(parts, file_requests).await });
@@ -272,7 +272,7 @@ impl Peer for PeerService {
         request: Request<Streaming<proto::ForwardBatch>>,
     ) -> Result<Response<Self::ForwardStream>, Status> {
         let headers = self.peers.validate_request(request.metadata())?;
-        let mut batches = self.validated_stream(headers, request.into_inner());
+        let mut batches = self.stream_while_peer_admitted(headers, request.into_inner());
         let (sender, mut replies) = mpsc::unbounded_channel();
         let proposer = self.proposer.clone();
         let peers = Arc::clone(&self.peers);

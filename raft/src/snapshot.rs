@@ -96,7 +96,7 @@ impl SnapshotStore {
     /// Returns the current state as a snapshot, or `None` if no snapshot exists yet. A receiver gets this state or a
     /// newer one.
     pub(crate) fn current_snapshot(&self) -> Result<Option<Snapshot>, StoreError> {
-        if self.lock().is_none() {
+        if self.lock_newest_meta().is_none() {
             return Ok(None);
         }
         Ok(Some(Snapshot {
@@ -131,13 +131,13 @@ impl SnapshotStore {
     }
 
     /// Returns how many checkpoints have been started since the node started.
-    pub(crate) fn checkpoint_count(&self) -> u64 {
+    pub(crate) fn started_checkpoint_count(&self) -> u64 {
         self.shared.checkpoint_count.load(Ordering::Relaxed)
     }
 
     /// Returns the directories of the checkpoints whose number is below `checkpoint_count`, including unfinished
     /// checkpoints.
-    pub(crate) fn checkpoints_before(&self, checkpoint_count: u64) -> io::Result<Vec<PathBuf>> {
+    pub(crate) fn checkpoint_dirs_before(&self, checkpoint_count: u64) -> io::Result<Vec<PathBuf>> {
         let mut found = Vec::new();
         for entry in fs::read_dir(&self.shared.dir)? {
             let path = entry?.path();
@@ -195,7 +195,7 @@ impl SnapshotStore {
                 io::Error::new(io::ErrorKind::InvalidData, text),
             ));
         }
-        let (number, next) = state.next_generation()?;
+        let (number, next) = state.prepare_next_generation()?;
         copy_checkpoint(&path, &next)?;
         state.switch_generation(number)?;
         drop(checkpoint);
@@ -241,22 +241,22 @@ impl SnapshotStore {
     fn current_state_meta(&self) -> Result<SnapshotMeta, StoreError> {
         let rows = self.shared.state.current_generation().store.view();
         Ok(SnapshotMeta {
-            last_log_id: state::read_last_applied(|key| rows.meta(key))?,
-            last_membership: state::read_membership(|key| rows.meta(key))?,
+            last_log_id: state::read_last_applied(|key| rows.read_metadata_row(key))?,
+            last_membership: state::read_membership(|key| rows.read_metadata_row(key))?,
         })
     }
 
     /// Records `meta` as the metadata of the newest flushed state, unless newer metadata is already recorded. Returns
     /// the newer of the two.
     fn record_newest_meta(&self, meta: SnapshotMeta) -> SnapshotMeta {
-        let mut newest = self.lock();
+        let mut newest = self.lock_newest_meta();
         match newest.as_ref() {
             Some(known) if known.last_log_id > meta.last_log_id => known.clone(),
             Some(_) | None => newest.insert(meta).clone(),
         }
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Option<SnapshotMeta>> {
+    fn lock_newest_meta(&self) -> std::sync::MutexGuard<'_, Option<SnapshotMeta>> {
         self.shared.newest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -315,8 +315,8 @@ pub(crate) async fn run_blocking_io<T: Send + 'static>(
 fn read_checkpoint_meta(path: &Path) -> Result<SnapshotMeta, StoreError> {
     let store = Checkpoint::new(path).open()?;
     Ok(SnapshotMeta {
-        last_log_id: state::read_last_applied(|key| store.meta(key))?,
-        last_membership: state::read_membership(|key| store.meta(key))?,
+        last_log_id: state::read_last_applied(|key| store.read_metadata_row(key))?,
+        last_membership: state::read_membership(|key| store.read_metadata_row(key))?,
     })
 }
 

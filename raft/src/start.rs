@@ -28,7 +28,7 @@ use crate::lease::leader_client::LeaderClient;
 use crate::lease::leader_service::LeaderService;
 use crate::lease::renewal::LeaseRenewer;
 use crate::lease::table::LeaseTable;
-use crate::local::{DataDir, mark_outdated};
+use crate::local::{DataDir, mark_as_outdated_copy};
 use crate::log::divergence::DivergenceDetector;
 use crate::log::store::LogStore;
 use crate::membership;
@@ -136,11 +136,11 @@ impl ReplicaComponents {
                 .await
                 .map_err(|error| StartError::Core(error.to_string()))??
         };
-        let boot = opened.dir.boot();
+        let boot = opened.dir.boot_number();
         let peers = PeerRegistry::new(config.node, boot, Arc::clone(&config.filter));
         let peers = peers.with_snapshot_rate(config.snapshot_bytes_per_second);
         let peers = Arc::new(peers.with_tls(config.tls.clone()));
-        if let Some(cluster) = opened.dir.cluster() {
+        if let Some(cluster) = opened.dir.cluster_id() {
             peers.set_cluster_id(cluster);
         }
         if opened.dir.can_vote() {
@@ -148,7 +148,7 @@ impl ReplicaComponents {
         }
         let mut log = opened.log.clone();
         let mut machine = opened.machine;
-        let snapshots = machine.snapshots().clone();
+        let snapshots = machine.snapshot_store().clone();
         let start_error = |error: &dyn std::fmt::Display| {
             // Prefer the error from the log or the state, which is more specific than the Raft core's.
             let known = opened.log.watch_failure().borrow().clone();
@@ -331,7 +331,7 @@ impl ReplicaComponents {
             table: Arc::clone(&health),
             peers: Arc::clone(&peers),
             lease: Arc::clone(&lease),
-            syncs: Arc::clone(log.stopwatches()),
+            syncs: Arc::clone(log.sync_stopwatches()),
             state_io: Arc::clone(opened.state.stopwatches()),
             progress: state.watch_progress(),
             core: raft.metrics(),
@@ -388,15 +388,15 @@ impl ReplicaComponents {
     /// Returns the cluster ID once this node's state has it. From then on, messages from other clusters are rejected,
     /// even if the background task has not yet saved the ID in the data directory.
     pub(crate) fn cluster_id(&self) -> Option<u128> {
-        self.peers.cluster().or_else(|| {
-            let row = query::cluster(&self.state.view()).ok()??;
+        self.peers.cluster_id().or_else(|| {
+            let row = query::cluster_identity(&self.state.view()).ok()??;
             self.peers.set_cluster_id(row.cluster);
             Some(row.cluster)
         })
     }
 
     /// Whether the cluster was restored and has not been resumed yet. Also true if the state is unreadable.
-    pub(crate) fn is_awaiting_resume(&self) -> bool {
+    pub(crate) fn is_paused_after_restore(&self) -> bool {
         if self.in_service.load(Ordering::Relaxed) {
             return false;
         }
@@ -404,7 +404,7 @@ impl ReplicaComponents {
         let awaits = !matches!(query::restore_origin(&view), Ok(None));
         // Cache the result only once this node belongs to a cluster, because an empty node may still join a cluster
         // that was restored.
-        if !awaits && matches!(query::cluster(&view), Ok(Some(_))) {
+        if !awaits && matches!(query::cluster_identity(&view), Ok(Some(_))) {
             self.in_service.store(true, Ordering::Relaxed);
         }
         awaits
@@ -413,7 +413,7 @@ impl ReplicaComponents {
     /// Returns the log's size in bytes and its number of entries.
     pub(crate) fn log_size(&self) -> (u64, u64) {
         let log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
-        log.as_ref().map_or((0, 0), LogStore::size)
+        log.as_ref().map_or((0, 0), LogStore::bytes_and_entry_count)
     }
 }
 
@@ -437,6 +437,6 @@ async fn check_no_duplicate_process(
         let reason = format!("{reason}; stop that process before you start this one");
         return Err(StartError::Rejected { path, reason });
     }
-    let reason = format!("{}; {RECOVERY_ADVICE}", mark_outdated(dir, &reason));
+    let reason = format!("{}; {RECOVERY_ADVICE}", mark_as_outdated_copy(dir, &reason));
     Err(StartError::Damaged { path, reason })
 }

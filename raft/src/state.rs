@@ -26,7 +26,7 @@ use tokio::sync::{Notify, watch};
 
 use crate::error::{FatalError, io_error};
 use crate::hints::HintSender;
-use crate::runtime::wait_for_disk;
+use crate::runtime::run_blocking_read;
 use crate::state::view::StateView;
 use crate::stopwatch::Stopwatch;
 use crate::supervisor::{catch_panic, report_first_failure};
@@ -136,7 +136,7 @@ impl StateHandle {
             write_current_file(dir, number)?;
         }
         let progress = ApplyProgress {
-            applied: read_last_applied(|key| store.meta(key))?,
+            applied: read_last_applied(|key| store.read_metadata_row(key))?,
             generation: number,
         };
         let state = Self {
@@ -153,7 +153,7 @@ impl StateHandle {
                 stopwatches: Arc::default(),
             }),
         };
-        state.remove_leftovers()?;
+        state.remove_stale_database_dirs()?;
         Ok(state)
     }
 
@@ -165,7 +165,7 @@ impl StateHandle {
     /// Returns a consistent view of everything applied so far.
     pub(crate) fn view(&self) -> Result<StateView, StoreError> {
         let rows = self.current_generation().store.view();
-        let applied = read_last_applied(|key| rows.meta(key))?;
+        let applied = read_last_applied(|key| rows.read_metadata_row(key))?;
         let (term, index) = applied.map_or((0, 0), |id| (id.leader_id.term, id.index));
         let watched = FailStopView {
             rows,
@@ -190,7 +190,7 @@ impl StateHandle {
     }
 
     /// Returns the database's metrics. Also detects failed background flushes and compactions, which no writer sees.
-    pub(crate) fn properties(&self) -> Result<RocksProperties, StoreError> {
+    pub(crate) fn poll_store_metrics(&self) -> Result<RocksProperties, StoreError> {
         let properties = self.current_generation().store.properties()?;
         self.check_background_errors(&properties);
         Ok(properties)
@@ -208,7 +208,7 @@ impl StateHandle {
     }
 
     /// Returns the sender for the hints of applied entries.
-    pub(crate) fn hints(&self) -> &HintSender {
+    pub(crate) fn hint_sender(&self) -> &HintSender {
         &self.shared.hints
     }
 
@@ -234,7 +234,7 @@ impl StateHandle {
     }
 
     /// Waits for the next view that [`StateHandle::request_verification`] saves.
-    pub(crate) async fn next_to_verify(&self) -> pushrail_rocks::StateView {
+    pub(crate) async fn next_view_to_verify(&self) -> pushrail_rocks::StateView {
         loop {
             self.shared.verify.notified().await;
             if let Some(view) = self
@@ -262,13 +262,13 @@ impl StateHandle {
     }
 
     /// Passes a result through, and stops the node if it is an error.
-    pub(crate) fn fail_on_error<T>(&self, result: Result<T, StoreError>) -> Result<T, StoreError> {
+    pub(crate) fn stop_node_on_error<T>(&self, result: Result<T, StoreError>) -> Result<T, StoreError> {
         result.inspect_err(|error| self.report_failure(FatalError::from_store_error(error)))
     }
 
     /// Returns the number and directory of the database that will replace the current one. First removes any files that
     /// an earlier attempt left in that directory.
-    pub(crate) fn next_generation(&self) -> Result<(u64, PathBuf), StoreError> {
+    pub(crate) fn prepare_next_generation(&self) -> Result<(u64, PathBuf), StoreError> {
         let number = self.current_generation().number + 1;
         let path = database_dir(&self.shared.dir, number);
         if path.exists() {
@@ -281,14 +281,14 @@ impl StateHandle {
     /// Opens the existing database with this generation number, and makes it the current database.
     pub(crate) fn switch_generation(&self, number: u64) -> Result<(), StoreError> {
         let store = RocksStore::open_existing(&database_dir(&self.shared.dir, number), &self.shared.options)?;
-        let applied = read_last_applied(|key| store.meta(key))?;
+        let applied = read_last_applied(|key| store.read_metadata_row(key))?;
         write_current_file(&self.shared.dir, number)?;
         let old = self
             .shared
             .current
             .swap(Arc::new(StoreGeneration { number, store }));
-        self.lock_retired().push(old);
-        self.hints().notify_state_replaced();
+        self.lock_retired_generations().push(old);
+        self.hint_sender().notify_state_replaced();
         self.publish_progress(ApplyProgress {
             applied,
             generation: number,
@@ -298,7 +298,7 @@ impl StateHandle {
 
     /// Switches to an empty state. All entries are then applied again from the log.
     pub(crate) fn reset_to_empty(&self) -> Result<(), StoreError> {
-        let (number, path) = self.next_generation()?;
+        let (number, path) = self.prepare_next_generation()?;
         // Create the database first. `switch_generation` only opens existing ones, so that a lost database is never
         // mistaken for an empty one.
         drop(RocksStore::open(&path, &self.shared.options)?);
@@ -309,7 +309,7 @@ impl StateHandle {
 
     /// Removes replaced databases that no longer have readers.
     pub(crate) fn remove_unused_generations(&self) {
-        let mut retired = self.lock_retired();
+        let mut retired = self.lock_retired_generations();
         let (used, unused) = std::mem::take(&mut *retired)
             .into_iter()
             .partition(|old| Arc::strong_count(old) > 1 || old.store.is_in_use());
@@ -328,23 +328,23 @@ impl StateHandle {
 
     /// Whether a replaced database is still in use.
     pub(crate) fn has_retired_generations(&self) -> bool {
-        !self.lock_retired().is_empty()
+        !self.lock_retired_generations().is_empty()
     }
 
     /// Cancels the compactions that erase data or reclaim space, so that a shutdown does not wait for them.
     pub(crate) fn cancel_rewrites(&self) {
         self.current_generation().store.cancel_rewrites();
-        for old in self.lock_retired().iter() {
+        for old in self.lock_retired_generations().iter() {
             old.store.cancel_rewrites();
         }
     }
 
-    fn lock_retired(&self) -> std::sync::MutexGuard<'_, Vec<Arc<StoreGeneration>>> {
+    fn lock_retired_generations(&self) -> std::sync::MutexGuard<'_, Vec<Arc<StoreGeneration>>> {
         self.shared.retired.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Removes all database directories except the current one. A crash may have left them behind.
-    fn remove_leftovers(&self) -> Result<(), StoreError> {
+    fn remove_stale_database_dirs(&self) -> Result<(), StoreError> {
         let current = database_dir(&self.shared.dir, self.current_generation().number);
         let remove = || {
             for entry in fs::read_dir(&self.shared.dir)? {
@@ -368,14 +368,15 @@ struct FailStopView {
 
 impl StoreReader for FailStopView {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.state.fail_on_error(self.rows.get_with(table, key, |read| {
-            wait_for_disk(|| self.state.stopwatches().read.time_if_free(read))
-        }))
+        self.state
+            .stop_node_on_error(self.rows.get_with_blocking_runner(table, key, |read| {
+                run_blocking_read(|| self.state.stopwatches().read.time_if_free(read))
+            }))
     }
 
     fn scan(&self, table: Table, range: KeyRange, request: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         self.state
-            .fail_on_error(wait_for_disk(|| self.rows.scan(table, range, request)))
+            .stop_node_on_error(run_blocking_read(|| self.rows.scan(table, range, request)))
     }
 
     fn scan_ranges(
@@ -384,13 +385,14 @@ impl StoreReader for FailStopView {
         ranges: &[KeyRange],
         request: &mut RowVisitor<'_>,
     ) -> Result<(), StoreError> {
-        self.state
-            .fail_on_error(wait_for_disk(|| self.rows.scan_ranges(table, ranges, request)))
+        self.state.stop_node_on_error(run_blocking_read(|| {
+            self.rows.scan_ranges(table, ranges, request)
+        }))
     }
 }
 
 /// Returns the metadata rows for a database write whose last entry is `applied`.
-pub(crate) fn meta_rows(
+pub(crate) fn build_metadata_rows(
     applied: &LogId,
     membership: Option<&StoredMembership>,
 ) -> Vec<(&'static [u8], Vec<u8>)> {

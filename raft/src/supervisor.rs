@@ -65,7 +65,7 @@ impl TaskSupervisor {
 
     /// Allows supervised tasks to return from now on. A panic is still a failure, because other tasks may be waiting
     /// for the task that panicked.
-    pub fn stop(&self) {
+    pub fn allow_task_exits(&self) {
         self.stopping.cancel();
     }
 
@@ -185,7 +185,7 @@ mod tests {
     #[tokio::test]
     async fn shutdown_allows_task_exit_but_not_panic() {
         let supervisor = TaskSupervisor::default();
-        supervisor.stop();
+        supervisor.allow_task_exits();
 
         supervisor.supervise("upkeep", async {}).await;
         assert_eq!(*supervisor.failure.borrow(), None);

@@ -89,7 +89,7 @@ pub(crate) fn tls_required_status() -> Status {
 }
 
 /// Whether a status is the result of [`tls_required_status`].
-pub(crate) fn is_tls_required(status: &Status) -> bool {
+pub(crate) fn is_tls_required_status(status: &Status) -> bool {
     status.metadata().contains_key(TLS_REQUIRED)
 }
 

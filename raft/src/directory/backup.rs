@@ -1,5 +1,5 @@
 //! Provides the files for a backup from a checkpoint of the state. The checkpoint's files are deleted when the
-//! `BackupSource` is dropped.
+//! `BackupCheckpoint` is dropped.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
@@ -10,12 +10,12 @@ use crate::error::io_error;
 use crate::snapshot::CheckpointDir;
 
 /// A checkpoint of this node's state.
-pub struct BackupSource {
+pub struct BackupCheckpoint {
     checkpoint: CheckpointDir,
     files: Vec<(String, u64)>,
 }
 
-impl BackupSource {
+impl BackupCheckpoint {
     pub(crate) fn new(checkpoint: CheckpointDir) -> Result<Self, StoreError> {
         let list = || {
             let entries = fs::read_dir(checkpoint.path())?.map(|entry| {

@@ -9,7 +9,7 @@ use pushrail_model::ids::{LogIndex, NodeId};
 use pushrail_rocks::Checkpoint;
 use raft_log::chunked_wal;
 
-use crate::directory::stores::{log_start_error, state_start_error};
+use crate::directory::stores::{log_error_to_start_error, state_error_to_start_error};
 use crate::error::{RECOVERY_ADVICE, StartError};
 use crate::local::DataDir;
 use crate::log::check::{self, LogError};
@@ -60,16 +60,16 @@ impl StoppedNode {
     }
 
     /// Returns the ID of the directory's cluster, if known.
-    pub fn cluster(&self) -> Option<u128> {
-        self.dir.cluster()
+    pub fn cluster_id(&self) -> Option<u128> {
+        self.dir.cluster_id()
     }
 
     /// Checks the log's files against their checksums. Returns the position of the last entry known to be on disk.
     pub fn check_log(&self) -> Result<LogPosition, StartError> {
         let dir = &self.dir;
         let check = || {
-            let mark = Watermark::open(&dir.watermark_path(), &dir.origin())?.position();
-            let seals = ChecksumFile::open(&dir.seals_path(), &dir.origin(), mark.sealed.chunk)?;
+            let mark = Watermark::open(&dir.watermark_path(), &dir.log_origin())?.position();
+            let seals = ChecksumFile::open(&dir.log_checksums_path(), &dir.log_origin(), mark.sealed.chunk)?;
             let wal = chunked_wal::Config {
                 dir: dir.log_path().to_string_lossy().into_owned(),
                 ..chunked_wal::Config::default()
@@ -82,7 +82,7 @@ impl StoppedNode {
             check::verify_log_files(&Arc::new(config), seals.checksums(), &mark.sealed)?;
             Ok::<_, LogError>(mark.log)
         };
-        let last = check().map_err(|error| log_start_error(dir.root(), error))?;
+        let last = check().map_err(|error| log_error_to_start_error(dir.root(), error))?;
         // The state is ahead of the log after the node has installed a snapshot. `read_state` reports a damaged state.
         let applied = state::current_database_dir(&dir.state_path()).and_then(|path| applied_position(&path));
         Ok(LogPosition::from_id(last).max(applied.unwrap_or_default()))
@@ -93,13 +93,14 @@ impl StoppedNode {
         &self,
         query: impl FnOnce(&StateView) -> Result<T, StoreError>,
     ) -> Result<T, StartError> {
-        let to_start_error = |error| state_start_error(self.dir.root(), error);
+        let to_start_error = |error| state_error_to_start_error(self.dir.root(), error);
         let view = state::current_database_dir(&self.dir.state_path())
             .and_then(|path| open_state(&path))
             .map_err(to_start_error)?;
-        if let (Some(own_cluster), Some(row)) =
-            (self.cluster(), query::cluster(&view).map_err(to_start_error)?)
-            && row.cluster != own_cluster
+        if let (Some(own_cluster), Some(row)) = (
+            self.cluster_id(),
+            query::cluster_identity(&view).map_err(to_start_error)?,
+        ) && row.cluster != own_cluster
         {
             return Err(StartError::Damaged {
                 path: PathBuf::from(self.dir.root()),
@@ -117,7 +118,7 @@ impl StoppedNode {
 /// Opens a set of state files read-only.
 pub fn open_state(path: &Path) -> Result<StateView, StoreError> {
     let rows = Checkpoint::new(path).open()?.view();
-    let applied = state::read_last_applied(|key| rows.meta(key))?;
+    let applied = state::read_last_applied(|key| rows.read_metadata_row(key))?;
     let (term, index) = applied.map_or((0, 0), |id| (id.leader_id.term, id.index));
     Ok(StateView::new(Arc::new(rows), term, LogIndex(index)))
 }
@@ -125,7 +126,7 @@ pub fn open_state(path: &Path) -> Result<StateView, StoreError> {
 /// Returns the position of the last entry that a set of state files includes.
 pub fn applied_position(path: &Path) -> Result<LogPosition, StoreError> {
     let rows = Checkpoint::new(path).open()?.view();
-    state::read_last_applied(|key| rows.meta(key)).map(LogPosition::from_id)
+    state::read_last_applied(|key| rows.read_metadata_row(key)).map(LogPosition::from_id)
 }
 
 #[cfg(test)]

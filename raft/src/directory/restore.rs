@@ -15,7 +15,7 @@ use pushrail_model::ids::{LogIndex, NodeId};
 use pushrail_rocks::RocksOptions;
 
 use crate::config::ScrubPolicy;
-use crate::directory::stores::{NodeStores, log_start_error};
+use crate::directory::stores::{NodeStores, log_error_to_start_error};
 use crate::error::StartError;
 use crate::hints::HintSender;
 use crate::local::DataDir;
@@ -116,7 +116,11 @@ impl ClusterRestore {
 
     /// Converts the state of the cluster `source` into the state of a new cluster with this node as its only member.
     /// Returns the new cluster's ID.
-    pub async fn finish(mut self, source: ClusterRow, addresses: NodeAddresses) -> Result<u128, StartError> {
+    pub async fn finish_as_new_cluster(
+        mut self,
+        source: ClusterRow,
+        addresses: NodeAddresses,
+    ) -> Result<u128, StartError> {
         let dir = &mut self.dir;
         let cluster = rand::random();
         let node_id = dir.node().0;
@@ -126,7 +130,7 @@ impl ClusterRestore {
             RocksOptions::default(),
             HintSender::default(),
         )?;
-        let before = state.view()?.token();
+        let before = state.view()?.consistency_token();
         // The new log continues after the old cluster's last index, because rows in the state refer to log indexes.
         let term = before.term + 1;
         let index = before.index.0 + 1;
@@ -142,27 +146,30 @@ impl ClusterRestore {
         let store = state.current_generation().store.clone();
         let mut txn = Txn::new(&store);
         restore(&mut txn, source, cluster, term, LogIndex(index))?;
-        store.commit(&txn.into_changes(), &state::meta_rows(&first, Some(&members)))?;
+        store.commit(
+            &txn.into_changes(),
+            &state::build_metadata_rows(&first, Some(&members)),
+        )?;
         store.flush()?;
 
         let options = LogOptions::new(
-            dir.origin(),
+            dir.log_origin(),
             dir.log_path(),
             dir.watermark_path(),
-            dir.seals_path(),
+            dir.log_checksums_path(),
         );
-        let mut log = LogStore::open(options).map_err(|error| log_start_error(dir.root(), error))?;
+        let mut log = LogStore::open(options).map_err(|error| log_error_to_start_error(dir.root(), error))?;
         log.save_vote(&Vote::new(term, node_id))
             .await
             .map_err(StartError::Log)?;
-        log.reset_after(first).map_err(StartError::Log)?;
+        log.discard_all_and_resume_after(first).map_err(StartError::Log)?;
         log.wait_for_flush().await.map_err(StartError::Log)?;
         drop(log);
 
         dir.set_cluster_id(cluster)?;
-        dir.raise_format(query::format(&store)?)?;
+        dir.raise_data_format(query::data_format(&store)?)?;
         dir.allow_voting()?;
-        dir.mark_complete()?;
+        dir.mark_creation_complete()?;
         Ok(cluster)
     }
 }

@@ -52,17 +52,17 @@ impl NodeStores {
         change: impl FnOnce(&mut LogOptions),
     ) -> Result<Self, StartError> {
         let mut dir = DataDir::open(root, node)?;
-        Watermark::open(&dir.watermark_path(), &dir.origin())
-            .map_err(|error| log_start_error(root, error.into()))?;
-        dir.record_boot()?;
+        Watermark::open(&dir.watermark_path(), &dir.log_origin())
+            .map_err(|error| log_error_to_start_error(root, error.into()))?;
+        dir.save_boot_number()?;
         let mut log = LogOptions::new(
-            dir.origin(),
+            dir.log_origin(),
             dir.log_path(),
             dir.watermark_path(),
-            dir.seals_path(),
+            dir.log_checksums_path(),
         );
         change(&mut log);
-        let log = LogStore::open(log).map_err(|error| log_start_error(root, error))?;
+        let log = LogStore::open(log).map_err(|error| log_error_to_start_error(root, error))?;
         let options = StateOptions {
             dir: dir.state_path(),
             mode: if dir.is_fresh() {
@@ -76,10 +76,10 @@ impl NodeStores {
             scrub,
         };
         let (machine, state) =
-            StateMachine::open(options, hints).map_err(|error| state_start_error(root, error))?;
+            StateMachine::open(options, hints).map_err(|error| state_error_to_start_error(root, error))?;
         check_same_cluster(&dir, &state)?;
         reconcile_log_and_state(root, &log, &state)?;
-        dir.mark_complete()?;
+        dir.mark_creation_complete()?;
         Ok(Self {
             dir,
             log,
@@ -92,9 +92,9 @@ impl NodeStores {
 /// Checks that the state belongs to this directory's cluster. A state from another node of the same cluster is
 /// harmless, because replicated data is identical on all nodes.
 fn check_same_cluster(dir: &DataDir, state: &StateHandle) -> Result<(), StartError> {
-    let to_start_error = |error| state_start_error(dir.root(), error);
-    let row = query::cluster(&state.view().map_err(to_start_error)?).map_err(to_start_error)?;
-    match (dir.cluster(), row) {
+    let to_start_error = |error| state_error_to_start_error(dir.root(), error);
+    let row = query::cluster_identity(&state.view().map_err(to_start_error)?).map_err(to_start_error)?;
+    match (dir.cluster_id(), row) {
         (Some(own_cluster), Some(row)) if row.cluster != own_cluster => Err(StartError::Damaged {
             path: dir.root().to_path_buf(),
             reason: format!(
@@ -144,7 +144,7 @@ fn reconcile_log_and_state(root: &Path, log: &LogStore, state: &StateHandle) -> 
         );
         return state
             .reset_to_empty()
-            .map_err(|error| state_start_error(root, error));
+            .map_err(|error| state_error_to_start_error(root, error));
     }
     tracing::warn!(
         applied,
@@ -152,12 +152,12 @@ fn reconcile_log_and_state(root: &Path, log: &LogStore, state: &StateHandle) -> 
         "the stored state is newer than the Raft log, which can happen after a crash; discarding the outdated \
          log and continuing from the state; no action is needed"
     );
-    log.reset_after(ahead).map_err(StartError::Log)
+    log.discard_all_and_resume_after(ahead).map_err(StartError::Log)
 }
 
 /// Converts a log error into a start error. A log that has lost data counts as a damaged directory, because the node
 /// could no longer honor its votes and acknowledgements.
-pub(crate) fn log_start_error(root: &Path, error: LogError) -> StartError {
+pub(crate) fn log_error_to_start_error(root: &Path, error: LogError) -> StartError {
     match &error {
         LogError::Watermark(WatermarkError::Version { .. }) => StartError::Version {
             path: root.to_path_buf(),
@@ -178,7 +178,7 @@ pub(crate) fn log_start_error(root: &Path, error: LogError) -> StartError {
 
 /// Converts a state error into a start error. Only corruption counts as a damaged directory, because other errors may
 /// be fixable without discarding the directory.
-pub(crate) fn state_start_error(root: &Path, error: StoreError) -> StartError {
+pub(crate) fn state_error_to_start_error(root: &Path, error: StoreError) -> StartError {
     match FatalError::from_store_error(&error).cause {
         FailureCause::Damage => damaged_directory_error(root, &error),
         FailureCause::Disk

@@ -59,7 +59,7 @@ impl HealthMonitor {
             let lag_entries = self.sample(&mut detectors, &before);
             let health = self.decide(&detectors, &membership);
             if health.withdrawn != before.withdrawn {
-                self.lease.set_withdrawn(health.withdrawn);
+                self.lease.set_withdrawal_cause(health.withdrawn);
             }
             log_changes(&before, &health);
             gauges::export_health(&health, membership.nodes().count(), lag_entries);
@@ -98,7 +98,7 @@ impl HealthMonitor {
         let committed = LogIndex(committed.map_or(0, |id| id.index)).max(self.lease.leader_commit());
         let progress = *self.progress.borrow();
         let applied = LogIndex(progress.applied.map_or(0, |id| id.index));
-        detectors.sync.observe(self.syncs.take_longest(), now);
+        detectors.sync.observe(self.syncs.take_longest_duration(), now);
         detectors.apply.observe(self.state_io.take_longest(), now);
         let lag = detectors.lag_meter.measure(committed, applied, now);
         detectors.lag.observe(lag, now);

@@ -104,9 +104,9 @@ async fn send_probe(node: NodeId, peers: &PeerRegistry, local: &NodeHealth) -> O
     let health = Some(health_to_proto(local));
     let call = client.introduce(peers.build_request(node, proto::IntroduceRequest { health }));
     let response = timeout(PROBE_TIMEOUT, call).await.ok()?.ok()?.into_inner();
-    let clusters = peers.cluster().zip(response.cluster.as_ref());
+    let clusters = peers.cluster_id().zip(response.cluster.as_ref());
     if response.node != node.0 || clusters.is_some_and(|(ours, theirs)| format!("{ours:032x}") != *theirs) {
-        peers.mark_misdirected(node, ConnectionPurpose::Probe);
+        peers.mark_wrong_server(node, ConnectionPurpose::Probe);
         return None;
     }
     Some(response)
@@ -120,7 +120,7 @@ pub(crate) fn handle_probe(
 ) -> Option<proto::NodeHealth> {
     let health = request.get_ref().health.as_ref()?;
     let headers = MessageHeaders::read(request.metadata()).ok()?;
-    if headers.cluster != peers.cluster() {
+    if headers.cluster != peers.cluster_id() {
         return None;
     }
     let mut state = table.lock();

@@ -99,8 +99,8 @@ impl LeadershipTransfer {
             }
             // This leader cannot assign timestamps yet, so look for a successor with a smaller backlog. Skip candidates
             // with a wrong clock, which would only transfer leadership back.
-            (_, None) if !self.time.is_started(observation.term) => {
-                let unapplied = self.unapplied_entries(observation.term);
+            (_, None) if !self.time.is_term_started(observation.term) => {
+                let unapplied = self.unapplied_entry_count(observation.term);
                 others.retain(|candidate| {
                     has_much_smaller_backlog(candidate, unapplied)
                         && !observation.skewed.contains_key(&candidate.node)
@@ -139,7 +139,7 @@ impl LeadershipTransfer {
 
     /// Returns how many entries the leader must apply before it can assign timestamps. Always returns 0 during the
     /// first few seconds of its leadership.
-    fn unapplied_entries(&self, term: u64) -> u64 {
+    fn unapplied_entry_count(&self, term: u64) -> u64 {
         if !self.has_led_long_enough(term) {
             return 0;
         }

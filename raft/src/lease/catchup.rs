@@ -30,7 +30,7 @@ struct CatchUpRound {
 impl CatchUpProgress {
     /// Starts a catch-up round whose goal is to apply the leader's commit index. Does nothing if a round is in
     /// progress.
-    pub(crate) fn observe_commit(&mut self, committed: LogIndex, now: Instant) {
+    pub(crate) fn start_round_if_idle(&mut self, committed: LogIndex, now: Instant) {
         self.round.get_or_insert(CatchUpRound {
             goal: committed,
             since: now,
@@ -69,7 +69,7 @@ mod tests {
             if progress.is_done(LogIndex(applied), now) {
                 return Some(second);
             }
-            progress.observe_commit(LogIndex(applied + behind), now);
+            progress.start_round_if_idle(LogIndex(applied + behind), now);
             let step = applies.min(behind + committed);
             applied += step;
             behind = behind + committed - step;
@@ -83,7 +83,7 @@ mod tests {
         let now = Instant::now();
 
         assert!(!progress.is_done(LogIndex(9), now));
-        progress.observe_commit(LogIndex(9), now);
+        progress.start_round_if_idle(LogIndex(9), now);
         assert!(!progress.is_done(LogIndex(8), now));
         assert!(progress.is_done(LogIndex(9), now));
     }

@@ -74,7 +74,7 @@ impl LeaderClient {
 
     /// Asks all other members whether this node was removed from the cluster. A node that was offline during its
     /// removal does not know the leader, so it cannot ask only the leader.
-    pub(crate) async fn is_removed(&self, report: &MemberReport) -> bool {
+    pub(crate) async fn ask_peers_if_removed(&self, report: &MemberReport) -> bool {
         let others = self
             .peers
             .addresses()
@@ -102,7 +102,7 @@ impl LeaderClient {
             // Check whether the error says that this process is a duplicate (another process is or was running as
             // this node) and must exit. The check is here because lease requests are the only calls that every node
             // sends continuously.
-            response.inspect_err(|status| self.peers.inspect_peer_error(status))
+            response.inspect_err(|status| self.peers.detect_duplicate_from_error(status))
         };
         let response = call_with_timeout(REQUEST_TIMEOUT, call).await?;
         if response.removed {
@@ -286,8 +286,8 @@ fn report_to_proto(node: NodeId, report: &MemberReport) -> proto::LeaseQuestion 
         behind: report.behind,
         drained: report.drained,
         disk: report.disk.map(Into::into),
-        build: report.build.clone().map(build_to_proto),
-        certificates: Some(certificates_to_proto(report.certificates)),
+        build: report.build.clone().map(build_info_to_proto),
+        certificates: Some(certificate_expiry_to_proto(report.certificates)),
         locked_destinations: report.locked_destinations,
     }
 }
@@ -311,8 +311,8 @@ pub(crate) fn report_from_proto(request: &proto::LeaseQuestion) -> MemberReport 
         behind: request.behind,
         drained: request.drained,
         disk: request.disk.map(Into::into),
-        build: request.build.clone().map(build_from_proto),
-        certificates: certificates_from_proto(request.certificates.unwrap_or_default()),
+        build: request.build.clone().map(build_info_from_proto),
+        certificates: certificate_expiry_from_proto(request.certificates.unwrap_or_default()),
         locked_destinations: request.locked_destinations,
     }
 }
@@ -337,15 +337,15 @@ fn load_from_proto(load: &proto::DeliveryLoad) -> DeliveryLoad {
     }
 }
 
-fn build_to_proto(BuildInfo { version, commit }: BuildInfo) -> proto::Build {
+fn build_info_to_proto(BuildInfo { version, commit }: BuildInfo) -> proto::Build {
     proto::Build { version, commit }
 }
 
-fn build_from_proto(proto::Build { version, commit }: proto::Build) -> BuildInfo {
+fn build_info_from_proto(proto::Build { version, commit }: proto::Build) -> BuildInfo {
     BuildInfo { version, commit }
 }
 
-fn certificates_to_proto(expiry: CertificateExpiry) -> proto::CertificateExpiry {
+fn certificate_expiry_to_proto(expiry: CertificateExpiry) -> proto::CertificateExpiry {
     proto::CertificateExpiry {
         api: expiry.api.map(|at| at.0),
         peer: expiry.peer.map(|at| at.0),
@@ -353,7 +353,7 @@ fn certificates_to_proto(expiry: CertificateExpiry) -> proto::CertificateExpiry 
     }
 }
 
-fn certificates_from_proto(expiry: proto::CertificateExpiry) -> CertificateExpiry {
+fn certificate_expiry_from_proto(expiry: proto::CertificateExpiry) -> CertificateExpiry {
     CertificateExpiry {
         api: expiry.api.map(Timestamp),
         peer: expiry.peer.map(Timestamp),
@@ -389,8 +389,8 @@ pub(crate) fn status_to_proto(status: ClusterStatus) -> proto::ClusterStatusResp
             behind: report.behind,
             drained: report.drained,
             disk: report.disk.map(Into::into),
-            build: report.build.map(build_to_proto),
-            certificates: Some(certificates_to_proto(report.certificates)),
+            build: report.build.map(build_info_to_proto),
+            certificates: Some(certificate_expiry_to_proto(report.certificates)),
             locked_destinations: report.locked_destinations,
             copying: member.snapshot_progress.map(|copying| proto::Copying {
                 sent: copying.sent,
@@ -430,8 +430,8 @@ fn status_from_proto(status: proto::ClusterStatusResponse) -> ClusterStatus {
             behind: member.behind,
             drained: member.drained,
             disk: member.disk.map(Into::into),
-            build: member.build.map(build_from_proto),
-            certificates: certificates_from_proto(member.certificates.unwrap_or_default()),
+            build: member.build.map(build_info_from_proto),
+            certificates: certificate_expiry_from_proto(member.certificates.unwrap_or_default()),
             locked_destinations: member.locked_destinations,
         };
         MemberStatus {

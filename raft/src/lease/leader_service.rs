@@ -132,13 +132,13 @@ impl LeaderService {
         report: MemberReport,
     ) -> Result<LeaseGrant, LeaderError> {
         // This check is valid even if this node is not the leader, because a committed removal is final.
-        if self.has_removed(node)? {
+        if self.is_node_removed(node)? {
             return Err(LeaderError::Removed);
         }
         // Order: record the member's clock reading before waiting for anything. A reading that is recorded late would
         // make the member's clock appear slow.
         self.time
-            .record_reading(node, report.clock, self.clock.monotonic());
+            .record_member_wall_time(node, report.clock, self.clock.monotonic());
         let reassignments = self.lease_table.reassignment_count();
         let (term, commit) = self.confirm_leadership().await?;
         // Order: record the report even if the request fails below, because a leadership transfer uses these reports to
@@ -209,11 +209,11 @@ impl LeaderService {
                 None => reports.push((None, leader_age)),
             }
         }
-        disk::is_reserve_reached(&reports, unreported)
+        disk::is_cluster_out_of_space(&reports, unreported)
     }
 
     /// Whether `node` has been permanently removed from the cluster.
-    fn has_removed(&self, node: NodeId) -> Result<bool, LeaderError> {
+    fn is_node_removed(&self, node: NodeId) -> Result<bool, LeaderError> {
         let membership = membership::effective_membership(self.state.raft());
         let is_member = membership.get_node(&node.0).is_some();
         let applied = membership.log_id().map_or(0, |id| id.index) <= self.state.applied_index().0;
@@ -244,15 +244,15 @@ impl LeaderService {
     /// Starts the state's clock, once per term. The clock never starts behind the time stored in the state, nor behind
     /// the time that the previous leader announced.
     async fn start_state_clock(&self, term: u64, commit: LogIndex) -> Result<(), LeaderError> {
-        if self.time.is_started(term) {
+        if self.time.is_term_started(term) {
             return Ok(());
         }
         self.state.await_applied(commit, CONFIRM_TIMEOUT).await?;
-        let state_clock = query::clock(&self.state.view()).map_err(state_read_error)?;
+        let state_clock = query::cluster_time(&self.state.view()).map_err(state_read_error)?;
         let follower_time = self
             .own_lease
-            .view(self.state.applied_index(), self.state.generation());
-        let follower_time = Some(follower_time.state_now()).filter(|time| *time > Timestamp::ZERO);
+            .view(self.state.applied_index(), self.state.database_generation());
+        let follower_time = Some(follower_time.state_time_now()).filter(|time| *time > Timestamp::ZERO);
         self.time.start_term(term, state_clock, follower_time);
         Ok(())
     }
@@ -269,13 +269,13 @@ impl LeaderService {
         self.confirm_leadership().await?;
         self.state.await_applied(index, within).await?;
         let mut changes = self.lease_table.subscribe();
-        let Some(owner) = self.owner(shard)? else {
+        let Some(owner) = self.shard_owner(shard)? else {
             return Ok(FenceResult::Confirmed);
         };
         loop {
             // Check every lease holder, not only the current owner. If a previous owner's lease was renewed while its
             // shards were being reassigned, that node still believes that it owns them.
-            let Some(late) = self.find_late_node(index, owner).await? else {
+            let Some(late) = self.find_node_behind_fence(index, owner).await? else {
                 return Ok(FenceResult::Confirmed);
             };
             if tokio::time::Instant::now() >= deadline {
@@ -289,11 +289,18 @@ impl LeaderService {
     }
 
     /// Returns a node, the owner or any other lease holder, that may still start an attempt on a state older than `index`.
-    async fn find_late_node(&self, index: LogIndex, owner: NodeId) -> Result<Option<NodeId>, LeaderError> {
+    async fn find_node_behind_fence(
+        &self,
+        index: LogIndex,
+        owner: NodeId,
+    ) -> Result<Option<NodeId>, LeaderError> {
         let mut nodes: BTreeSet<NodeId> = self.lease_table.members().into_keys().collect();
         nodes.insert(owner);
         for node in nodes {
-            let fenced = self.lease_table.fence(node).is_some_and(|fence| fence >= index);
+            let fenced = self
+                .lease_table
+                .last_reported_fence(node)
+                .is_some_and(|fence| fence >= index);
             if !fenced && !self.holds_no_lease(node).await? {
                 return Ok(Some(node));
             }
@@ -314,7 +321,7 @@ impl LeaderService {
         Ok(leader_term == Some(term))
     }
 
-    fn owner(&self, shard: ShardId) -> Result<Option<NodeId>, LeaderError> {
+    fn shard_owner(&self, shard: ShardId) -> Result<Option<NodeId>, LeaderError> {
         let ownership = query::assignment::for_shard(&self.state.view(), shard).map_err(state_read_error)?;
         Ok(ownership.map(|ownership| ownership.owner))
     }
@@ -352,7 +359,7 @@ impl LeaderService {
                 clock_ahead: clocks
                     .as_ref()
                     .and_then(|clocks| clocks.ahead.get(&node).copied()),
-                snapshot_progress: self.peers.transfers().progress_for(node),
+                snapshot_progress: self.peers.snapshot_transfers().progress_for(node),
             }
         });
         Ok(ClusterStatus {

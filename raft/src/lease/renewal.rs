@@ -89,7 +89,7 @@ impl LeaseRenewer {
                         failing_since = None;
                         // Responses that waited for the check would carry an outdated time.
                         requests = FuturesOrdered::new();
-                        if client.is_removed(&self.report()).await {
+                        if client.ask_peers_if_removed(&self.report()).await {
                             client.signal_removed();
                         }
                     }

@@ -222,7 +222,7 @@ impl LeaseTable {
     }
 
     /// Returns the fence that `node` last reported to this leader.
-    pub(crate) fn fence(&self, node: NodeId) -> Option<LogIndex> {
+    pub(crate) fn last_reported_fence(&self, node: NodeId) -> Option<LogIndex> {
         let leading = self.lock();
         leading
             .as_ref()

@@ -150,7 +150,7 @@ fn wall_time_follows_leader_not_local_clock() {
     let (clock, tracker) = new_tracker();
     let hour = Duration::from_secs(3600);
     let noon = Timestamp(Span::DAY.0 * 20_000);
-    let now = || tracker.view(LogIndex(0), 0).wall_now();
+    let now = || tracker.view(LogIndex(0), 0).wall_time_now();
     assert!(
         now().0.abs_diff(clock.wall().0) < Span::from_secs(1).0,
         "none was told"
@@ -187,11 +187,11 @@ fn state_time_advances_monotonically() {
     let hour = Timestamp(Span::HOUR.0);
     tracker.apply_grant(&grant(0, hour), clock.monotonic());
     clock.advance(Duration::from_secs(60));
-    let before = tracker.view(LogIndex(0), 0).state_now();
+    let before = tracker.view(LogIndex(0), 0).state_time_now();
     assert!(before >= hour.plus(Span::from_secs(60)));
 
     // A new leader announces an earlier time.
     tracker.apply_grant(&grant(0, hour), clock.monotonic());
 
-    assert!(tracker.view(LogIndex(0), 0).state_now() >= before);
+    assert!(tracker.view(LogIndex(0), 0).state_time_now() >= before);
 }

@@ -16,7 +16,7 @@ pub fn has_identity(root: &Path) -> bool {
 
 /// Removes a node's files from `root` if their creation was interrupted, so that a node can be created there again.
 /// Does nothing to any other directory, or to one that is in use.
-pub fn discard_interrupted(root: &Path) -> io::Result<()> {
+pub fn discard_partly_created_node(root: &Path) -> io::Result<()> {
     if !has_identity(root) {
         return Ok(());
     }
@@ -92,7 +92,7 @@ impl DataDir {
             self.root.join(IDENTITY_FILE),
             self.log_path(),
             self.watermark_path(),
-            self.seals_path(),
+            self.log_checksums_path(),
             self.state_path(),
             self.snapshots_path(),
         ]

@@ -5,7 +5,7 @@ use crate::error::FailureCause;
 
 fn create_data_dir(root: &Path) -> DataDir {
     let mut dir = DataDir::open(root, NodeId(1)).unwrap();
-    dir.mark_complete().unwrap();
+    dir.mark_creation_complete().unwrap();
     dir
 }
 
@@ -20,16 +20,16 @@ fn open_error_message(root: &Path, node: u64) -> String {
 fn reopen_increments_boot_and_keeps_cluster_id() {
     let root = tempfile::tempdir().unwrap();
     let mut first = create_data_dir(root.path());
-    let before = first.boot();
-    assert_eq!(first.cluster(), None);
+    let before = first.boot_number();
+    assert_eq!(first.cluster_id(), None);
     first.set_cluster_id(77).unwrap();
     drop(first);
 
     let mut second = DataDir::open(root.path(), NodeId(1)).unwrap();
-    second.record_boot().unwrap();
+    second.save_boot_number().unwrap();
 
-    assert_eq!(second.boot(), BootId(before.0 + 1));
-    assert_eq!(second.cluster(), Some(77));
+    assert_eq!(second.boot_number(), BootId(before.0 + 1));
+    assert_eq!(second.cluster_id(), Some(77));
     assert!(second.set_cluster_id(77).is_ok());
     assert!(second.set_cluster_id(78).is_err());
 }
@@ -151,9 +151,9 @@ fn voting_flag_starts_false_and_persists() {
 #[test]
 fn recreated_directory_has_higher_boot_number() {
     let root = tempfile::tempdir().unwrap();
-    let old = create_data_dir(root.path()).boot();
+    let old = create_data_dir(root.path()).boot_number();
     fs::remove_dir_all(root.path()).unwrap();
 
-    assert!(create_data_dir(root.path()).boot() >= old);
+    assert!(create_data_dir(root.path()).boot_number() >= old);
     assert!(old.0 > 1_000_000, "seconds, not a count");
 }

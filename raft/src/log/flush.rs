@@ -61,12 +61,12 @@ pub(crate) struct SyncStopwatches {
 
 impl SyncStopwatches {
     /// Returns the age of the oldest unfinished operation.
-    pub(crate) fn running_for(&self) -> Duration {
+    pub(crate) fn oldest_running_duration(&self) -> Duration {
         self.flush.running_for().max(self.background.running_for())
     }
 
     /// Returns the duration of the longest operation since the last call, including unfinished ones.
-    pub(crate) fn take_longest(&self) -> Duration {
+    pub(crate) fn take_longest_duration(&self) -> Duration {
         self.flush.take_longest().max(self.background.take_longest())
     }
 }
@@ -143,7 +143,7 @@ impl GroupCommit {
         report_first_failure(&self.failure, failure);
     }
 
-    fn sealer(&self) -> MutexGuard<'_, LogChecksummer> {
+    fn lock_checksummer(&self) -> MutexGuard<'_, LogChecksummer> {
         self.sealer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -181,7 +181,7 @@ impl GroupCommit {
     }
 
     /// Writes everything appended to `log` to the file system, now or with the next flush, without waiting for a sync.
-    pub(crate) fn write(self: &Arc<Self>, log: &mut RaftLog<LogTypes>) -> io::Result<()> {
+    pub(crate) fn write_without_sync(self: &Arc<Self>, log: &mut RaftLog<LogTypes>) -> io::Result<()> {
         {
             let mut pending = self.lock();
             if pending.in_progress {
@@ -230,7 +230,7 @@ impl GroupCommit {
 
     /// Marks the log as failed after an operation returned an error synchronously, rather than through a flush.
     pub(crate) fn record_error(&self, error: &io::Error) {
-        self.fail(error, Vec::new());
+        self.fail_log_and_waiters(error, Vec::new());
     }
 
     fn begin_flush(
@@ -247,7 +247,7 @@ impl GroupCommit {
                 last: log.log_state().last().map(|id| id.0),
                 start_offset: end.saturating_sub(log.on_disk_size()),
                 end,
-                generation: self.watermark.generation(),
+                generation: self.watermark.times_lowered(),
                 started_at: Instant::now(),
             }),
         };
@@ -262,7 +262,7 @@ impl GroupCommit {
             .and_then(|()| run_hook())
             .and_then(|()| self.stopwatches.flush.time(|| self.advance_watermark(&batch)))
         {
-            self.fail(&error, batch.waiters);
+            self.fail_log_and_waiters(&error, batch.waiters);
             return;
         }
         notify_waiters(batch.waiters, None);
@@ -284,7 +284,9 @@ impl GroupCommit {
     }
 
     fn advance_watermark(&self, batch: &FlushBatch) -> io::Result<()> {
-        let sealed = self.sealer().advance(batch.start_offset, batch.end)?;
+        let sealed = self
+            .lock_checksummer()
+            .extend_checksums_to(batch.start_offset, batch.end)?;
         self.watermark
             .raise(batch.generation, batch.last, sealed)
             .map_err(io::Error::other)?;
@@ -301,7 +303,7 @@ impl GroupCommit {
         Ok(())
     }
 
-    fn fail(&self, error: &io::Error, mut waiters: Vec<FlushWaiter>) {
+    fn fail_log_and_waiters(&self, error: &io::Error, mut waiters: Vec<FlushWaiter>) {
         let reason = format!("failed to flush the log to disk: {}", format_error_chain(error));
         // An invalid request to `raft-log` is not a disk failure.
         let cause = if error.kind() == io::ErrorKind::InvalidInput {

@@ -190,7 +190,7 @@ impl LogChecksummer {
 
     /// Extends the checksums to cover the log up to offset `end`. The log is synced up to that offset, and data before
     /// offset `start_offset` has been purged.
-    pub(crate) fn advance(&mut self, start_offset: u64, end: u64) -> io::Result<ChunkChecksum> {
+    pub(crate) fn extend_checksums_to(&mut self, start_offset: u64, end: u64) -> io::Result<ChunkChecksum> {
         while self.at.upto < end {
             let path = PathBuf::from(self.wal.chunk_path(ChunkId(self.at.chunk)));
             let file = match self.file.take() {

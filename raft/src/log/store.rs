@@ -86,13 +86,13 @@ impl LogStore {
     }
 
     /// Returns the stopwatches of the log's disk operations.
-    pub(crate) fn stopwatches(&self) -> &Arc<SyncStopwatches> {
+    pub(crate) fn sync_stopwatches(&self) -> &Arc<SyncStopwatches> {
         &self.group_commit().stopwatches
     }
 
     /// Returns the log's size on disk and its number of entries. While the log is being written, this returns the
     /// previous result, because the writer may be waiting for a stalled disk.
-    pub(crate) fn size(&self) -> (u64, u64) {
+    pub(crate) fn bytes_and_entry_count(&self) -> (u64, u64) {
         let shared = &self.owner.shared;
         let mut size = shared.last_size.lock().unwrap_or_else(PoisonError::into_inner);
         if let Ok(log) = shared.log.try_read() {
@@ -150,7 +150,7 @@ impl LogStore {
                     };
                     self.group_commit().set_end_offset(end_offset(&written));
                 }
-                self.group_commit().write(log)
+                self.group_commit().write_without_sync(log)
             })?;
         }
         Ok(newest())
@@ -207,7 +207,7 @@ impl LogStore {
 
     /// Discards all entries, so that the log continues after the entry `applied`. The state already includes that
     /// entry, but the log does not contain it. Every discarded entry has either been applied or never will be.
-    pub(crate) fn reset_after(&self, applied: LogId) -> io::Result<()> {
+    pub(crate) fn discard_all_and_resume_after(&self, applied: LogId) -> io::Result<()> {
         self.with_write_lock(|log| {
             let state = log.log_state();
             let settled = state.committed().max(state.purged()).map(|id| id.0);
@@ -236,7 +236,7 @@ impl LogStore {
             .map_err(io::Error::other)?;
         let written = log.truncate(last.map_or(0, |id| id.index + 1))?;
         self.group_commit().set_end_offset(end_offset(&written));
-        self.group_commit().write(log)
+        self.group_commit().write_without_sync(log)
     }
 
     /// Purges the entries up to and including `up_to`.
@@ -384,7 +384,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             return self.with_write_lock(|log| {
                 let written = log.save_vote(VoteRecord(*vote))?;
                 self.group_commit().set_end_offset(end_offset(&written));
-                self.group_commit().write(log)
+                self.group_commit().write_without_sync(log)
             });
         }
         let (sender, flushed) = oneshot::channel();
@@ -411,7 +411,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             }
             let written = log.commit(committed)?;
             self.group_commit().set_end_offset(end_offset(&written));
-            self.group_commit().write(log)
+            self.group_commit().write_without_sync(log)
         })
     }
 

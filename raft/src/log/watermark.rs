@@ -134,7 +134,7 @@ impl Watermark {
     }
 
     /// Records in the file that it belongs to the current run of the node, and syncs the file.
-    pub(crate) fn record_boot(&self) -> Result<(), WatermarkError> {
+    pub(crate) fn stamp_with_current_boot(&self) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
         let mark = inner.mark;
         self.write(&mut inner, mark)?;
@@ -148,7 +148,7 @@ impl Watermark {
     }
 
     /// Returns how many times `lower` has been called. A flush reads this before it begins, and passes it to `raise`.
-    pub(crate) fn generation(&self) -> u64 {
+    pub(crate) fn times_lowered(&self) -> u64 {
         self.lock().generation
     }
 
@@ -400,7 +400,10 @@ mod tests {
             now: 6,
             ..ORIGIN
         };
-        Watermark::open(&path, &next).unwrap().record_boot().unwrap();
+        Watermark::open(&path, &next)
+            .unwrap()
+            .stamp_with_current_boot()
+            .unwrap();
         let after = LogOrigin {
             completed_boot: 6,
             previous_boot: 6,
@@ -421,15 +424,19 @@ mod tests {
         let mark = Watermark::open(&path, &ORIGIN).unwrap();
         mark.raise(0, Some(log_id_at(1, 9)), ChunkChecksum::default())
             .unwrap();
-        let before = mark.generation();
+        let before = mark.times_lowered();
 
         mark.lower(Some(log_id_at(1, 5))).unwrap();
         mark.raise(before, Some(log_id_at(1, 10)), ChunkChecksum::default())
             .unwrap();
 
         assert_eq!(mark.position().log, Some(log_id_at(1, 5)));
-        mark.raise(mark.generation(), Some(log_id_at(2, 6)), ChunkChecksum::default())
-            .unwrap();
+        mark.raise(
+            mark.times_lowered(),
+            Some(log_id_at(2, 6)),
+            ChunkChecksum::default(),
+        )
+        .unwrap();
         assert_eq!(mark.position().log, Some(log_id_at(2, 6)));
     }
 }

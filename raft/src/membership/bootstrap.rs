@@ -77,13 +77,13 @@ impl Bootstrapper {
     }
 
     /// Returns the message with which this node identifies itself.
-    pub(crate) fn introduction(&self) -> proto::Introduction {
+    pub(crate) fn identity_message(&self) -> proto::Introduction {
         let start = self.peers.incarnation();
         proto::Introduction {
             node: self.peers.local_id().0,
             run: encode_run_id(start.run),
             boot: start.boot.0,
-            cluster: self.peers.cluster().map(|cluster| format!("{cluster:032x}")),
+            cluster: self.peers.cluster_id().map(|cluster| format!("{cluster:032x}")),
             members: membership::members(&self.raft)
                 .iter()
                 .map(|(node, addresses)| wire::member_to_proto(node.0, addresses))
@@ -96,7 +96,7 @@ impl Bootstrapper {
 
     /// Returns the newest data format that all members support. A member that does not respond is assumed to run the
     /// first release.
-    pub(crate) async fn common_format(&self, members: &InitialMembers) -> u32 {
+    pub(crate) async fn newest_common_data_format(&self, members: &InitialMembers) -> u32 {
         let until = Instant::now() + TOTAL_TIMEOUT;
         let requests = members.iter().map(|(node, addresses)| async move {
             if *node == self.peers.local_id() {
@@ -117,7 +117,7 @@ impl Bootstrapper {
         let current = membership::members(&self.raft);
         if !current.is_empty() {
             return Err(already_member_message(
-                self.peers.cluster().map(|name| format!("{name:032x}")),
+                self.peers.cluster_id().map(|name| format!("{name:032x}")),
                 &current,
             ));
         }
@@ -197,7 +197,7 @@ impl Bootstrapper {
         let until = Instant::now() + TOTAL_TIMEOUT;
         let found = self.request_introduction_with_retry(node, address, until).await;
         let checked = found.and_then(|found| {
-            let ours = self.peers.cluster().map(|cluster| format!("{cluster:032x}"));
+            let ours = self.peers.cluster_id().map(|cluster| format!("{cluster:032x}"));
             if found.node != node.0 {
                 return Err(MemberError::WrongNode(NodeId(found.node)));
             }
@@ -320,14 +320,14 @@ impl Bootstrapper {
         let call = client.introduce(self.peers.build_request(node, proto::IntroduceRequest::default()));
         let found = call_with_timeout(call).await?;
         if found.node != node.0 || self.is_from_other_cluster(&found) {
-            self.peers.mark_misdirected(node, ConnectionPurpose::Batcher);
+            self.peers.mark_wrong_server(node, ConnectionPurpose::Batcher);
         }
         Ok(found)
     }
 
     fn is_from_other_cluster(&self, found: &proto::Introduction) -> bool {
         found.cluster.is_some()
-            && found.cluster != self.peers.cluster().map(|cluster| format!("{cluster:032x}"))
+            && found.cluster != self.peers.cluster_id().map(|cluster| format!("{cluster:032x}"))
     }
 
     async fn request_bootstrap(

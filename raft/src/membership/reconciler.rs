@@ -21,7 +21,7 @@ use crate::leadership::candidates;
 use crate::lease::table::LeaseTable;
 use crate::membership;
 use crate::membership::reconciler::step::{
-    MembershipState, MembershipStep, count_reported_since, ready_nodes,
+    MembershipState, MembershipStep, count_ready_voters_since, ready_nodes,
 };
 use crate::state::local::LocalState;
 use crate::time::clock::Clock;
@@ -62,7 +62,7 @@ impl MembershipReconciler {
             }
             // Until the entries of earlier terms are applied, the state may lack the latest requested membership.
             let leadership = self.lease_table.current_leadership();
-            if !leadership.is_some_and(|(term, _)| self.time.is_started(term)) {
+            if !leadership.is_some_and(|(term, _)| self.time.is_term_started(term)) {
                 continue;
             }
             let members = match self.read_membership() {
@@ -89,7 +89,9 @@ impl MembershipReconciler {
                     // Change the voters only after a majority of the new voters has sent a fresh report, because a node
                     // that has just died still counts as ready. If the new voters had no live majority, the change
                     // could not be undone.
-                    if count_reported_since(&self.lease_table.members(), voters, *since) > voters.len() / 2 {
+                    if count_ready_voters_since(&self.lease_table.members(), voters, *since)
+                        > voters.len() / 2
+                    {
                         considered = None;
                         self.execute_step(step).await;
                     }

@@ -41,18 +41,18 @@ impl PeerChannel {
 
     /// Wraps `channel` as the replacement for this connection, with the backoff doubled.
     pub(crate) fn new_replacement(&self, channel: Channel) -> Self {
-        Self::with_backoff(channel, (self.health().backoff * 2).min(BACKOFF_MAX))
+        Self::with_backoff(channel, (self.lock_health().backoff * 2).min(BACKOFF_MAX))
     }
 
     /// Whether the last response came from the wrong server and the backoff has passed.
     pub(crate) fn needs_replacing(&self, now: Instant) -> bool {
-        let health = self.health();
+        let health = self.lock_health();
         health.misdirected && now >= health.created + health.backoff
     }
 
     /// Records that the last response came from the wrong server.
-    pub(crate) fn mark_misdirected(&self) {
-        self.health().misdirected = true;
+    pub(crate) fn mark_wrong_server(&self) {
+        self.lock_health().misdirected = true;
     }
 
     fn with_backoff(channel: Channel, backoff: Duration) -> Self {
@@ -67,15 +67,15 @@ impl PeerChannel {
         }
     }
 
-    fn inspect_response<B>(&self, response: &Response<B>) {
-        let mut health = self.health();
-        health.misdirected = is_misdirected(response);
+    fn check_for_wrong_server<B>(&self, response: &Response<B>) {
+        let mut health = self.lock_health();
+        health.misdirected = is_from_wrong_server(response);
         if !health.misdirected {
             health.backoff = BACKOFF_MIN;
         }
     }
 
-    fn health(&self) -> MutexGuard<'_, ChannelHealth> {
+    fn lock_health(&self) -> MutexGuard<'_, ChannelHealth> {
         self.health.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -92,7 +92,11 @@ impl Service<Request<Body>> for PeerChannel {
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let response = self.channel.call(request);
         let this = self.clone();
-        Box::pin(async move { response.await.inspect(|response| this.inspect_response(response)) })
+        Box::pin(async move {
+            response
+                .await
+                .inspect(|response| this.check_for_wrong_server(response))
+        })
     }
 }
 
@@ -100,13 +104,13 @@ impl Service<Request<Body>> for PeerChannel {
 ///
 /// Released versions use no more specific code than `FAILED_PRECONDITION` for a wrong node or cluster. The right node
 /// can also return the codes that are checked here, but that only causes one unnecessary reconnect.
-fn is_misdirected<B>(response: &Response<B>) -> bool {
+fn is_from_wrong_server<B>(response: &Response<B>) -> bool {
     let is_foreign = |status: Status| {
         let rejected = matches!(
             status.code(),
             Code::FailedPrecondition | Code::Unimplemented | Code::Unauthenticated | Code::PermissionDenied
         );
-        rejected || tls::is_tls_required(&status)
+        rejected || tls::is_tls_required_status(&status)
     };
     response.status() != StatusCode::OK || Status::from_header_map(response.headers()).is_some_and(is_foreign)
 }
@@ -124,36 +128,36 @@ mod tests {
 
     #[test]
     fn detects_responses_from_wrong_server() {
-        let misdirected = |status: Status| is_misdirected(&status.into_http::<()>());
+        let misdirected = |status: Status| is_from_wrong_server(&status.into_http::<()>());
         let not_found = Response::builder().status(404).body(()).unwrap();
 
         assert!(misdirected(reachability::wrong_cluster_status(7, 8)));
         assert!(misdirected(tls::tls_required_status()));
         assert!(misdirected(Status::failed_precondition("this is node 1")));
         assert!(misdirected(Status::unimplemented("")));
-        assert!(is_misdirected(&not_found));
+        assert!(is_from_wrong_server(&not_found));
         assert!(!misdirected(Status::unavailable("not the leader")));
-        assert!(!is_misdirected(&Response::new(())));
+        assert!(!is_from_wrong_server(&Response::new(())));
     }
 
     #[tokio::test]
     async fn backoff_doubles_and_resets_on_success() {
         let is_replaced_after = |channel: &PeerChannel, millis| {
-            let created = channel.health().created;
+            let created = channel.lock_health().created;
             channel.needs_replacing(created + Duration::from_millis(millis))
         };
         let mut channel = PeerChannel::new(lazy_channel());
         for millis in [100, 200, 400, 800, 1600, 2000, 2000] {
-            channel.mark_misdirected();
+            channel.mark_wrong_server();
             assert!(!is_replaced_after(&channel, millis - 1), "{millis}");
             assert!(is_replaced_after(&channel, millis), "{millis}");
             channel = channel.new_replacement(lazy_channel());
         }
 
-        channel.inspect_response(&Response::new(()));
+        channel.check_for_wrong_server(&Response::new(()));
 
         assert!(!is_replaced_after(&channel, 2000));
-        channel.mark_misdirected();
+        channel.mark_wrong_server();
         assert!(is_replaced_after(&channel, 100));
     }
 }

@@ -106,7 +106,7 @@ impl PeerRegistry {
     }
 
     /// Returns the outgoing snapshot transfers.
-    pub(crate) fn transfers(&self) -> &SnapshotTransfers {
+    pub(crate) fn snapshot_transfers(&self) -> &SnapshotTransfers {
         &self.transfers
     }
 
@@ -131,14 +131,14 @@ impl PeerRegistry {
     }
 
     /// Whether a node of an existing cluster has addressed this process as a member.
-    pub(crate) fn was_contacted(&self) -> bool {
+    pub(crate) fn was_contacted_as_member(&self) -> bool {
         self.contacted.load(Ordering::Relaxed)
     }
 
     /// Whether this node may request votes. A node that does not know a cluster ID yet may always request them, so that
     /// the founding members can elect their first leader.
     pub(crate) fn may_campaign(&self) -> bool {
-        self.can_vote() || self.cluster().is_none()
+        self.can_vote() || self.cluster_id().is_none()
     }
 
     /// Records a response from `node`.
@@ -169,24 +169,24 @@ impl PeerRegistry {
     /// Records a failed call to `node`.
     pub(crate) fn record_failure(&self, node: NodeId, status: &Status) {
         self.reachability.record_failure(node, status);
-        self.inspect_peer_error(status);
+        self.detect_duplicate_from_error(status);
     }
 
     /// Inspects an error from a peer. `AlreadyExists` means that this process is a duplicate and must exit.
-    pub(crate) fn inspect_peer_error(&self, status: &Status) {
+    pub(crate) fn detect_duplicate_from_error(&self, status: &Status) {
         if status.code() == Code::AlreadyExists {
-            self.mark_superseded(status.message().to_owned());
+            self.mark_data_dir_outdated(status.message().to_owned());
         }
     }
 
     /// Records that this node's data directory is an outdated copy. `reason` describes the evidence. The process must
     /// exit.
-    pub(crate) fn mark_superseded(&self, reason: String) {
+    pub(crate) fn mark_data_dir_outdated(&self, reason: String) {
         self.superseded.get_or_init(|| reason);
     }
 
     /// Returns the evidence that this node's data directory is an outdated copy, if there is any.
-    pub(crate) fn superseded_reason(&self) -> Option<&str> {
+    pub(crate) fn outdated_data_dir_reason(&self) -> Option<&str> {
         self.superseded.get().map(String::as_str)
     }
 
@@ -230,7 +230,7 @@ impl PeerRegistry {
         debug_assert_eq!(known, cluster, "the cluster ID must never change");
     }
 
-    pub(crate) fn cluster(&self) -> Option<u128> {
+    pub(crate) fn cluster_id(&self) -> Option<u128> {
         self.cluster.get().copied()
     }
 
@@ -272,10 +272,10 @@ impl PeerRegistry {
 
     /// Records that a call succeeded on the connection to `to`, but that a different node responded. The connection
     /// will be replaced.
-    pub(crate) fn mark_misdirected(&self, to: NodeId, purpose: ConnectionPurpose) {
+    pub(crate) fn mark_wrong_server(&self, to: NodeId, purpose: ConnectionPurpose) {
         let channels = self.channels.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, channel)) = channels.get(&(to, purpose)) {
-            channel.mark_misdirected();
+            channel.mark_wrong_server();
         }
     }
 
@@ -306,7 +306,7 @@ impl PeerRegistry {
         let headers = MessageHeaders {
             source: self.local_id,
             target: to,
-            cluster: self.cluster(),
+            cluster: self.cluster_id(),
             start: self.start,
         };
         headers.write(request.metadata_mut());
@@ -322,7 +322,7 @@ impl PeerRegistry {
         if target != self.local_id {
             return Err(reachability::wrong_node_status(self.local_id, target));
         }
-        if let (Some(ours), Some(theirs)) = (self.cluster(), headers.cluster)
+        if let (Some(ours), Some(theirs)) = (self.cluster_id(), headers.cluster)
             && ours != theirs
         {
             // Only log at debug level, because the caller retries continuously and logs the error once itself.

@@ -18,7 +18,7 @@ use tonic::transport::server::TcpConnectInfo;
 use tower_service::Service as _;
 
 use super::request::DrainOnDropBody;
-use super::response::TrackedBody;
+use super::response::UnsentTrackingBody;
 use super::socket::ClientSocket;
 use super::usage::{ClientConnection, ConnectionGuard};
 use super::{PortKind, PortServer, WINDOW};
@@ -48,7 +48,7 @@ pub(super) async fn serve_connection(
     stream.set_nodelay(true).ok();
     set_tcp_user_timeout(&stream, UNACKNOWLEDGED_MILLIS_MAX).ok();
     let overdue = async {
-        while !client.is_overdue() {
+        while !client.has_missed_deadline() {
             sleep(CHECK_INTERVAL).await;
         }
     };
@@ -56,14 +56,14 @@ pub(super) async fn serve_connection(
         biased;
         () = Box::pin(handshake_and_serve(&server, stream, client)) => {}
         () = client.wait_for_eviction() => {}
-        () = overdue => client.count_closed("timeout"),
+        () = overdue => client.record_close_metric("timeout"),
     }
 }
 
 async fn handshake_and_serve(server: &Arc<PortServer>, stream: TcpStream, client: &ClientConnection) {
     let handshake = async {
         let connection = accept::accept_connection(stream, server.tls.as_ref()).await?;
-        ClientSocket::open(connection, client.clone(), server.stop.clone())
+        ClientSocket::open_and_detect_http_version(connection, client.clone(), server.stop.clone())
             .await
             .ok()
     };
@@ -85,7 +85,7 @@ async fn handshake_and_serve(server: &Arc<PortServer>, stream: TcpStream, client
             .serve_connection(TokioIo::new(socket), service);
         return drive_until_stopped(server, pin!(connection), |open| open.graceful_shutdown()).await;
     }
-    client.use_pings();
+    client.replace_deadlines_with_pings();
     let mut builder = http2::Builder::new(TokioExecutor::new());
     builder
         .timer(TokioTimer::new())
@@ -148,6 +148,6 @@ async fn handle_request(
     let (head, body) = response.await?.into_parts();
     Ok(Response::from_parts(
         head,
-        Body::new(TrackedBody::start(body, call).await),
+        Body::new(UnsentTrackingBody::wrap_and_poll_first_frame(body, call).await),
     ))
 }

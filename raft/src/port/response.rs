@@ -14,7 +14,7 @@ use super::usage::{CallGuard, UnsentBytesGuard};
 
 type PolledFrame = Option<Result<Frame<Bytes>, Status>>;
 
-pub(super) struct TrackedBody {
+pub(super) struct UnsentTrackingBody {
     inner: Body,
     /// The body's first frame, if it was available immediately.
     first: Option<PolledFrame>,
@@ -22,16 +22,16 @@ pub(super) struct TrackedBody {
 }
 
 /// Response data that counts as unsent until the HTTP library drops it.
-struct TrackedData {
+struct UnsentResponseData {
     data: Bytes,
     _unsent: UnsentBytesGuard,
 }
 
-impl TrackedBody {
+impl UnsentTrackingBody {
     /// Wraps a response body and polls its first frame immediately, so that the frame is tracked as unsent. The HTTP/2
     /// library does not poll a body while the client's flow control window is closed, so a client that never reads
     /// would otherwise go unnoticed.
-    pub(super) async fn start(inner: Body, call: CallGuard) -> Self {
+    pub(super) async fn wrap_and_poll_first_frame(inner: Body, call: CallGuard) -> Self {
         let mut body = Self {
             inner,
             first: None,
@@ -48,7 +48,7 @@ impl TrackedBody {
     fn poll_inner(&mut self, cx: &mut Context<'_>) -> Poll<PolledFrame> {
         Pin::new(&mut self.inner).poll_frame(cx).map_ok(|frame| {
             frame.map_data(|data| {
-                Bytes::from_owner(TrackedData {
+                Bytes::from_owner(UnsentResponseData {
                     _unsent: self.call.track_unsent(data.len()),
                     data,
                 })
@@ -57,7 +57,7 @@ impl TrackedBody {
     }
 }
 
-impl hyper::body::Body for TrackedBody {
+impl hyper::body::Body for UnsentTrackingBody {
     type Data = Bytes;
     type Error = Status;
 
@@ -80,7 +80,7 @@ impl hyper::body::Body for TrackedBody {
     }
 }
 
-impl AsRef<[u8]> for TrackedData {
+impl AsRef<[u8]> for UnsentResponseData {
     fn as_ref(&self) -> &[u8] {
         &self.data
     }

@@ -33,7 +33,7 @@ pub(super) struct ClientSocket {
 
 impl ClientSocket {
     /// Reads the first bytes of the connection to detect the HTTP version.
-    pub(super) async fn open(
+    pub(super) async fn open_and_detect_http_version(
         mut connection: MaybeTlsStream,
         client: ClientConnection,
         stop: CancellationToken,
@@ -74,7 +74,7 @@ impl AsyncRead for ClientSocket {
         }
         ready!(Pin::new(&mut self.connection).poll_read(cx, buffer))?;
         if !self.is_http2 {
-            self.client.record_input();
+            self.client.record_http1_bytes_received();
         }
         Poll::Ready(Ok(()))
     }

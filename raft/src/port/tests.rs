@@ -11,7 +11,7 @@ use super::*;
 fn register_connection(usage: &Arc<ConnectionTracker>, holder: Option<&str>) -> ConnectionGuard {
     let registration = usage.register("127.0.0.1:1".parse().unwrap(), 16);
     if let Some(holder) = holder {
-        registration.client.identify(holder);
+        registration.client.set_authorized_identity(holder);
     }
     registration
 }

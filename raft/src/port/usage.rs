@@ -96,7 +96,7 @@ impl ConnectionTracker {
     /// make room.
     pub(super) fn register(self: &Arc<Self>, address: SocketAddr, connections_max: usize) -> ConnectionGuard {
         if lock(&self.clients).len() >= connections_max {
-            self.evict(connections_max - 1, |_| 1);
+            self.evict_until_within_limit(connections_max - 1, |_| 1);
         }
         let client = ClientConnection(Arc::new(ConnectionInner {
             usage: Arc::clone(self),
@@ -118,17 +118,17 @@ impl ConnectionTracker {
         ConnectionGuard { client }
     }
 
-    fn add_bytes(&self, bytes: usize) {
+    fn add_bytes_and_enforce_limit(&self, bytes: usize) {
         if self.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes > BYTES_MAX {
-            self.evict(BYTES_MAX, |state| state.calls * CALL_BYTES + state.unsent_bytes);
+            self.evict_until_within_limit(BYTES_MAX, |state| state.calls * CALL_BYTES + state.unsent_bytes);
         }
     }
 
     /// Closes connections until the sum of `weight` over the remaining connections is at most `limit`.
-    fn evict(&self, limit: usize, weight: fn(&ConnectionState) -> usize) {
+    fn evict_until_within_limit(&self, limit: usize, weight: fn(&ConnectionState) -> usize) {
         let mut clients = lock(&self.clients);
         let candidates = clients.values().map(|client| {
-            let state = client.state();
+            let state = client.lock_state();
             EvictionCandidate {
                 id: client.0.id,
                 holder: (state.is_identified, Arc::clone(&state.holder)),
@@ -141,7 +141,7 @@ impl ConnectionTracker {
         while let Some(position) = choose_eviction_victim(&candidates, limit) {
             if let Some(client) = clients.remove(&candidates.swap_remove(position).id) {
                 client.0.evicted.cancel();
-                client.count_closed("limit");
+                client.record_close_metric("limit");
             }
         }
     }
@@ -187,8 +187,8 @@ fn choose_eviction_victim(candidates: &[EvictionCandidate], limit: usize) -> Opt
 
 impl ClientConnection {
     /// Records the tenant or API key that this connection belongs to. Call this after a call was authorized.
-    pub fn identify(&self, holder: &str) {
-        let mut state = self.state();
+    pub fn set_authorized_identity(&self, holder: &str) {
+        let mut state = self.lock_state();
         state.is_identified = true;
         if *state.holder != *holder {
             state.holder = holder.into();
@@ -197,7 +197,7 @@ impl ClientConnection {
 
     /// Marks this connection as belonging to a legitimate client, which is identified only by its IP address.
     pub fn identify_by_address(&self) {
-        let mut state = self.state();
+        let mut state = self.lock_state();
         state.is_identified = true;
         state.last_active = Instant::now();
     }
@@ -207,15 +207,15 @@ impl ClientConnection {
     }
 
     /// Disables the header and idle deadlines, because pings check this connection from now on.
-    pub(super) fn use_pings(&self) {
-        let mut state = self.state();
+    pub(super) fn replace_deadlines_with_pings(&self) {
+        let mut state = self.lock_state();
         (state.uses_pings, state.head_deadline) = (true, None);
     }
 
     /// Records that bytes arrived on an HTTP/1.1 connection. If they begin a new request, this starts the timeout for
     /// its headers.
-    pub(super) fn record_input(&self) {
-        let mut state = self.state();
+    pub(super) fn record_http1_bytes_received(&self) {
+        let mut state = self.lock_state();
         if state.calls == 0 {
             state
                 .head_deadline
@@ -225,16 +225,16 @@ impl ClientConnection {
 
     pub(super) fn begin_call(&self) -> CallGuard {
         {
-            let mut state = self.state();
+            let mut state = self.lock_state();
             state.calls += 1;
             (state.head_deadline, state.last_active) = (None, Instant::now());
         }
-        self.0.usage.add_bytes(CALL_BYTES);
+        self.0.usage.add_bytes_and_enforce_limit(CALL_BYTES);
         CallGuard(self.clone())
     }
 
-    pub(super) fn is_overdue(&self) -> bool {
-        let state = self.state();
+    pub(super) fn has_missed_deadline(&self) -> bool {
+        let state = self.lock_state();
         let now = Instant::now();
         let idle = (state.is_idle() && !state.uses_pings).then(|| state.last_active + IDLE_TIMEOUT);
         let mut deadlines = state.unsent.values().copied().chain(state.head_deadline.or(idle));
@@ -246,12 +246,12 @@ impl ClientConnection {
         self.0.evicted.cancelled().await;
     }
 
-    pub(super) fn count_closed(&self, reason: &'static str) {
+    pub(super) fn record_close_metric(&self, reason: &'static str) {
         metrics::counter!(CONNECTIONS_CLOSED_TOTAL, "kind" => self.0.usage.port, "reason" => reason)
             .increment(1);
     }
 
-    fn state(&self) -> MutexGuard<'_, ConnectionState> {
+    fn lock_state(&self) -> MutexGuard<'_, ConnectionState> {
         lock(&self.0.state)
     }
 }
@@ -267,12 +267,12 @@ impl CallGuard {
         let client = self.0.clone();
         let id = client.0.usage.next_id();
         {
-            let mut state = client.state();
+            let mut state = client.lock_state();
             state.unsent_bytes += bytes;
             let transfer = Duration::from_secs((state.unsent_bytes / READ_BYTES_PER_SECOND_MIN) as u64);
             state.unsent.insert(id, Instant::now() + READ_TIMEOUT + transfer);
         }
-        client.0.usage.add_bytes(bytes);
+        client.0.usage.add_bytes_and_enforce_limit(bytes);
         UnsentBytesGuard { client, id, bytes }
     }
 }
@@ -285,7 +285,7 @@ impl Drop for ConnectionGuard {
 
 impl Drop for CallGuard {
     fn drop(&mut self) {
-        let mut state = self.0.state();
+        let mut state = self.0.lock_state();
         state.calls -= 1;
         state.last_active = Instant::now();
         self.0.0.usage.bytes.fetch_sub(CALL_BYTES, Ordering::Relaxed);
@@ -294,7 +294,7 @@ impl Drop for CallGuard {
 
 impl Drop for UnsentBytesGuard {
     fn drop(&mut self) {
-        let mut state = self.client.state();
+        let mut state = self.client.lock_state();
         state.unsent.remove(&self.id);
         state.unsent_bytes -= self.bytes;
         state.last_active = Instant::now();

@@ -21,7 +21,7 @@ use crate::propose::announcements::UpcomingProposals;
 use crate::propose::batcher::pending::PendingBatch;
 use crate::propose::proposer::{BatchOutcome, BatchReply, ReplySender};
 use crate::propose::transport::{
-    BatchTransport, KnownLeader, LeaderLink, LinkClosed, LinkClosedSender, OutgoingBatch,
+    BatchTransport, KnownLeader, LeaderLink, LeaderLinkClosed, LinkClosedSender, OutgoingBatch,
 };
 use crate::propose::{CommandReceivers, QueuedCommand, not_accepted_error};
 
@@ -73,8 +73,8 @@ pub(crate) struct CommandBatcher {
         mpsc::UnboundedReceiver<BatchReply>,
     ),
     closed_links: (
-        mpsc::UnboundedSender<LinkClosed>,
-        mpsc::UnboundedReceiver<LinkClosed>,
+        mpsc::UnboundedSender<LeaderLinkClosed>,
+        mpsc::UnboundedReceiver<LeaderLinkClosed>,
     ),
 }
 
@@ -117,7 +117,7 @@ impl CommandBatcher {
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             self.drain_queues(&mut arrivals);
-            self.send_all();
+            self.send_pending_and_new_batches();
             let idle = self.waiting.is_empty() && self.open.is_empty();
             tokio::select! {
                 waiter = arrivals.recv(), if self.has_capacity() => match waiter {
@@ -166,7 +166,7 @@ impl CommandBatcher {
 
     /// Sends the current leader every pending batch that is not already in flight to it. Then forms and sends new
     /// batches until the limit on batches in flight is reached.
-    fn send_all(&mut self) {
+    fn send_pending_and_new_batches(&mut self) {
         if self.retry_at > Instant::now() {
             return;
         }
@@ -180,13 +180,13 @@ impl CommandBatcher {
             .map(|(number, _)| *number)
             .collect();
         for number in unsent {
-            if !self.send(number, session) {
+            if !self.try_send_batch(number, session) {
                 return;
             }
         }
         while self.may_open_batch() {
             let Some(number) = self.build_batch() else { break };
-            if !self.send(number, session) {
+            if !self.try_send_batch(number, session) {
                 return;
             }
         }
@@ -238,7 +238,7 @@ impl CommandBatcher {
     /// Forms a new batch from the waiting commands. Returns `None` if all of them are too close to their deadlines.
     fn build_batch(&mut self) -> Option<BatchNumber> {
         // Commands that are about to expire would time out in flight. Reject them now, while the outcome is certain.
-        self.reject_queued(
+        self.reject_expired_queued_commands(
             Instant::now() + DEADLINE_CHECK_INTERVAL,
             "timed out before the command could be sent to the leader",
         );
@@ -259,7 +259,7 @@ impl CommandBatcher {
     }
 
     /// Sends a copy of a batch. Returns `false` if the connection to the leader cannot accept more batches for now.
-    fn send(&mut self, number: BatchNumber, session: u64) -> bool {
+    fn try_send_batch(&mut self, number: BatchNumber, session: u64) -> bool {
         let (Some(open), Some(to)) = (self.open.get_mut(&number), self.sessions.get_mut(&session)) else {
             return false;
         };
@@ -322,7 +322,7 @@ impl CommandBatcher {
         }
     }
 
-    fn handle_link_closed(&mut self, lost: &LinkClosed) {
+    fn handle_link_closed(&mut self, lost: &LeaderLinkClosed) {
         self.sessions.remove(&lost.session);
         if self.current == Some(lost.session) {
             self.current = None;
@@ -400,11 +400,11 @@ impl CommandBatcher {
             None => "no leader is known",
             Some(_) => "too many batches of commands are waiting for the leader",
         };
-        self.reject_queued(now, reason);
+        self.reject_expired_queued_commands(now, reason);
     }
 
     /// Rejects the queued commands whose deadline is at or before `until`.
-    fn reject_queued(&mut self, until: Instant, reason: &str) {
+    fn reject_expired_queued_commands(&mut self, until: Instant, reason: &str) {
         if self.waiting.iter().all(|waiter| waiter.deadline > until) {
             return;
         }

@@ -17,7 +17,7 @@ use crate::error::format_error_chain;
 use crate::peer::connections::{ConnectionPurpose, PeerRegistry};
 use crate::propose::proposer::{BatchOutcome, BatchReply, IncomingBatch, ProposerHandle, ReplySender};
 use crate::propose::transport::{
-    BatchTransport, KnownLeader, LeaderLink, LinkClosed, LinkClosedSender, OutgoingBatch,
+    BatchTransport, KnownLeader, LeaderLink, LeaderLinkClosed, LinkClosedSender, OutgoingBatch,
 };
 use crate::wire::proto;
 
@@ -42,7 +42,7 @@ impl BatchTransport for LeaderTransport {
     fn mark_superseded(&self) {
         let node = self.peers.local_id();
         let boot = self.peers.incarnation().boot;
-        self.peers.mark_superseded(format!(
+        self.peers.mark_data_dir_outdated(format!(
             "the cluster has seen a later start of node {node} than this one, which has start number {boot}; if \
              the data directory is new, the system clock was behind when it was created, so correct the clock \
              before you empty the directory, or use a new node id"
@@ -152,7 +152,7 @@ impl ForwardStream {
         let in_flight = self.in_flight.close();
         // The batcher may have stopped.
         lost.sender
-            .send(LinkClosed {
+            .send(LeaderLinkClosed {
                 session: lost.session,
                 in_flight,
                 reason,
@@ -202,7 +202,7 @@ impl ForwardStream {
 
 /// A forwarded batch must not be proposed. Only the message reaches the sender, so it includes the cause.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum BatchError {
+pub(crate) enum InvalidBatchError {
     #[error("the batch of commands has {bytes} bytes, which exceeds the size limit of a log entry")]
     TooLarge { bytes: usize },
     #[error("the batch of commands cannot be read: {}", format_error_chain(.0))]
@@ -227,14 +227,14 @@ pub(crate) enum BatchError {
 pub(crate) fn validate_and_weigh_batch(
     sender: NodeId,
     message: &proto::ForwardBatch,
-) -> Result<usize, BatchError> {
+) -> Result<usize, InvalidBatchError> {
     let bytes = message.batch.len();
     if bytes > limits::ENTRY_BYTES_MAX {
-        return Err(BatchError::TooLarge { bytes });
+        return Err(InvalidBatchError::TooLarge { bytes });
     }
-    let batch = codec::decode_batch(message.batch.clone()).map_err(BatchError::Malformed)?;
+    let batch = codec::decode_batch(message.batch.clone()).map_err(InvalidBatchError::Malformed)?;
     if batch.node != sender || batch.number.0 != message.number {
-        return Err(BatchError::Mismatch {
+        return Err(InvalidBatchError::Mismatch {
             number: batch.number,
             node: batch.node,
             sent_as: BatchNumber(message.number),

@@ -191,7 +191,7 @@ impl EntryProposer {
                 return;
             };
             let incoming = self.collect_batches(first, &permits).await;
-            self.propose(incoming, permit).await;
+            self.propose_entry(incoming, permit).await;
         }
     }
 
@@ -241,11 +241,11 @@ impl EntryProposer {
         incoming
     }
 
-    async fn propose(&self, incoming: Vec<IncomingBatch>, permit: OwnedSemaphorePermit) {
+    async fn propose_entry(&self, incoming: Vec<IncomingBatch>, permit: OwnedSemaphorePermit) {
         let required_term = incoming.first().and_then(|arrival| arrival.copy.required_term);
         let stamp = match self.time.wait_for_timestamp(required_term, CLOCKS_WAIT).await {
             Ok(stamp) => stamp,
-            Err(reason) => return self.reject_batches(incoming, &reason),
+            Err(reason) => return self.reject_for_missing_timestamp(incoming, &reason),
         };
         let batches: Vec<Bytes> = incoming
             .iter()
@@ -280,7 +280,7 @@ impl EntryProposer {
 
 impl EntryProposer {
     /// Rejects batches for which no timestamp is available.
-    fn reject_batches(&self, incoming: Vec<IncomingBatch>, reason: &TimestampError) {
+    fn reject_for_missing_timestamp(&self, incoming: Vec<IncomingBatch>, reason: &TimestampError) {
         let me = *self.raft.node_id();
         let known = self.raft.metrics().borrow_watched().current_leader;
         let leader = known.filter(|leader| *leader != me).map(NodeId);

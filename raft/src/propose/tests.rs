@@ -20,7 +20,7 @@ use crate::config::PROPOSE_DEADLINE;
 use crate::propose::batcher::BATCHES_IN_FLIGHT;
 use crate::propose::proposer::{BatchOutcome, BatchReply, ReplySender};
 use crate::propose::tests::fake_leader::{FakeLeader, FakeTransport};
-use crate::propose::transport::{LeaderLink, LinkClosed, LinkClosedSender, OutgoingBatch};
+use crate::propose::transport::{LeaderLink, LeaderLinkClosed, LinkClosedSender, OutgoingBatch};
 
 struct TestBatcher {
     batcher: BatcherHandle,
@@ -163,9 +163,10 @@ async fn commands_proposed_together_share_batch() {
     let mut fixture = TestBatcher::new();
     let mut leader = fixture.elect_leader(2, 1).await;
 
-    let together = fixture
-        .batcher
-        .propose_together(command(), vec![command()], None, Instant::now() + LONG);
+    let together =
+        fixture
+            .batcher
+            .propose_with_extra_commands(command(), vec![command()], None, Instant::now() + LONG);
     let responding = async {
         let copy = leader.recv_batch().await;
         leader.reply_applied(&copy, 9);
@@ -235,7 +236,7 @@ async fn commands_accumulate_while_batches_in_flight() {
 async fn last_slot_is_reserved_for_announced_command() {
     let mut fixture = TestBatcher::new();
     let mut leader = fixture.elect_leader(2, 1).await;
-    let announcement = fixture.batcher.announce_proposal();
+    let announcement = fixture.batcher.announce_upcoming_proposal();
     fixture.propose(LONG);
     let first = leader.recv_batch().await;
     fixture.propose(LONG);
@@ -257,7 +258,7 @@ async fn last_slot_is_reserved_for_announced_command() {
 async fn unused_announcement_does_not_block_commands() {
     let mut fixture = TestBatcher::new();
     let mut leader = fixture.elect_leader(2, 1).await;
-    let _announcement = fixture.batcher.announce_proposal();
+    let _announcement = fixture.batcher.announce_upcoming_proposal();
     let first = fixture.propose(LONG);
     let copy = leader.recv_batch().await;
     let second = fixture.propose(LONG);

@@ -55,12 +55,12 @@ pub(crate) struct LinkClosedSender {
     /// The batcher's session that uses the link.
     pub session: u64,
     /// The channel for the notification.
-    pub sender: mpsc::UnboundedSender<LinkClosed>,
+    pub sender: mpsc::UnboundedSender<LeaderLinkClosed>,
 }
 
 /// The notification that a link has closed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct LinkClosed {
+pub(crate) struct LeaderLinkClosed {
     /// The batcher's session that used the link.
     pub session: u64,
     /// The batches that may have reached the leader. All others definitely have not.

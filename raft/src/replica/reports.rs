@@ -8,17 +8,17 @@ use crate::status::{CertificateExpiry, PendingWork};
 
 impl Replica {
     /// Returns the health of all members as this node sees it.
-    pub fn health(&self) -> ClusterHealth {
+    pub fn cluster_health(&self) -> ClusterHealth {
         self.parts.health.cluster()
     }
 
     /// Returns the fault because of which this node has given up its work, if it has.
-    pub fn withdrawn(&self) -> Option<Fault> {
+    pub fn withdrawal_reason(&self) -> Option<Fault> {
         self.parts.lease.local_status().withdrawn
     }
 
     /// Reports whether this node can connect to destinations. If it cannot and the others can, it withdraws.
-    pub fn report_outbound(&self, outbound: OutboundStatus) {
+    pub fn report_outbound_connectivity(&self, outbound: OutboundStatus) {
         self.parts.health.report_outbound(outbound);
     }
 
@@ -29,19 +29,19 @@ impl Replica {
     }
 
     /// Reports the pending work of the delivery loops.
-    pub fn report_work(&self, work: PendingWork) {
-        self.parts.lease.report_work(work);
+    pub fn report_pending_work(&self, work: PendingWork) {
+        self.parts.lease.report_pending_work(work);
     }
 
     /// Reports when this node's TLS certificates expire, so that the cluster's status includes it.
-    pub fn report_certificates(&self, certificates: CertificateExpiry) {
-        self.parts.lease.report_certificates(certificates);
+    pub fn report_certificate_expiry(&self, certificates: CertificateExpiry) {
+        self.parts.lease.report_certificate_expiry(certificates);
     }
 
     /// Reports for how many destinations this node cannot decrypt the credentials, so that the cluster's status
     /// includes it.
-    pub fn report_locked_destinations(&self, count: u64) {
-        self.parts.lease.report_locked_destinations(count);
+    pub fn report_undecryptable_credentials(&self, count: u64) {
+        self.parts.lease.report_undecryptable_destinations(count);
     }
 
     /// Returns when this node's TLS certificates expire, as last reported.

@@ -66,7 +66,7 @@ impl SnapshotTransfers {
     }
 
     /// Registers a transfer to node `to`, which needs the log after index `after`.
-    pub(crate) fn begin(&self, to: NodeId, after: LogIndex, bytes: u64) -> TransferGuard<'_> {
+    pub(crate) fn register_transfer(&self, to: NodeId, after: LogIndex, bytes: u64) -> TransferGuard<'_> {
         let progress = SnapshotProgress { sent: 0, bytes };
         self.lock().to.insert(
             to,
@@ -88,7 +88,7 @@ impl SnapshotTransfers {
     }
 
     /// Returns the index after which log entries must be kept for the nodes that are receiving a snapshot.
-    pub(crate) fn log_needed_after(&self) -> Option<LogIndex> {
+    pub(crate) fn log_needed_after_index(&self) -> Option<LogIndex> {
         let mut table = self.lock();
         let is_expired = |transfer: &TransferState| {
             transfer

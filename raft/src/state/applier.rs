@@ -128,13 +128,13 @@ pub(crate) fn apply_group(state: &StateHandle, group: EntryGroup) -> Result<(), 
         state
             .stopwatches()
             .apply
-            .time(|| apply_next(state, &current, &mut entries))?;
+            .time(|| apply_entries_in_one_write(state, &current, &mut entries))?;
     }
     Ok(())
 }
 
 /// Applies as many of `entries` as fit in one write, and commits it.
-fn apply_next(
+fn apply_entries_in_one_write(
     state: &StateHandle,
     current: &StoreGeneration,
     entries: &mut impl Iterator<Item = EntryResponder<TypeConfig>>,
@@ -164,16 +164,20 @@ fn apply_next(
             &mut needs_verification,
         )?;
         replies.extend(responder.map(|responder| (responder, responses)));
-        if needs_verification || txn.row_count() >= WRITE_ROWS || txn.range_count() >= WRITE_RANGES {
+        if needs_verification
+            || txn.pending_row_count() >= WRITE_ROWS
+            || txn.range_deletion_count() >= WRITE_RANGES
+        {
             break;
         }
     }
     let Some(last) = last else {
         return Ok(());
     };
-    current
-        .store
-        .commit(&txn.into_changes(), &state::meta_rows(&last, membership.as_ref()))?;
+    current.store.commit(
+        &txn.into_changes(),
+        &state::build_metadata_rows(&last, membership.as_ref()),
+    )?;
     if needs_verification {
         state.request_verification();
     }
@@ -184,7 +188,7 @@ fn apply_next(
     for (responder, responses) in replies {
         responder.send(responses);
     }
-    state.hints().send(hints);
+    state.hint_sender().send(hints);
     Ok(())
 }
 
@@ -205,7 +209,7 @@ fn apply_entry(
             let mut commands = entry.batches.iter().flat_map(|batch| &batch.commands);
             // A duplicate batch leaves the verification row unchanged, so it starts no new comparison.
             *needs_verification = commands.any(|command| matches!(command, Command::VerifyState(_)))
-                && query::last_verification(txn)?.is_some_and(|row| row.index == index);
+                && query::last_state_comparison_point(txn)?.is_some_and(|row| row.index == index);
             hints.extend(applied.hints);
             Ok(EntryResponses(applied.results))
         }

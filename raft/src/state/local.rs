@@ -49,7 +49,7 @@ impl LocalState {
     }
 
     /// Returns the number of the current database, which increases whenever the database is replaced.
-    pub(crate) fn generation(&self) -> u64 {
+    pub(crate) fn database_generation(&self) -> u64 {
         self.state.watch_progress().borrow().generation
     }
 
@@ -74,8 +74,8 @@ impl LocalState {
     }
 
     /// Returns the database's metrics.
-    pub(crate) fn properties(&self) -> Result<RocksProperties, StoreError> {
-        self.state.properties()
+    pub(crate) fn poll_store_metrics(&self) -> Result<RocksProperties, StoreError> {
+        self.state.poll_store_metrics()
     }
 
     /// Waits until `index` is applied.

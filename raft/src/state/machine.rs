@@ -74,7 +74,7 @@ impl StateMachine {
     }
 
     /// Returns the snapshot manager, for sending and receiving snapshots.
-    pub(crate) fn snapshots(&self) -> &SnapshotStore {
+    pub(crate) fn snapshot_store(&self) -> &SnapshotStore {
         &self.snapshots
     }
 }
@@ -87,11 +87,11 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let current = self.state.current_generation();
         let read = || {
             Ok::<_, StoreError>((
-                state::read_last_applied(|key| current.store.meta(key))?,
-                state::read_membership(|key| current.store.meta(key))?,
+                state::read_last_applied(|key| current.store.read_metadata_row(key))?,
+                state::read_membership(|key| current.store.read_metadata_row(key))?,
             ))
         };
-        self.state.fail_on_error(read()).map_err(io::Error::other)
+        self.state.stop_node_on_error(read()).map_err(io::Error::other)
     }
 
     async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>

@@ -83,7 +83,7 @@ fn run_scrub_loop(state: &StateHandle, bytes_per_second: u64, stopped: &Receiver
         let step = match scrub_next_chunk(state, &mut round, chunk_bytes) {
             Ok(step) => step,
             // Report the error, which stops the process.
-            Err(error) => return drop(state.fail_on_error::<()>(Err(error))),
+            Err(error) => return drop(state.stop_node_on_error::<()>(Err(error))),
         };
         ::metrics::counter!(metrics::SCRUB_BYTES_TOTAL).increment(step.bytes);
         let wait = if step.has_more {
@@ -106,7 +106,7 @@ fn run_scrub_loop(state: &StateHandle, bytes_per_second: u64, stopped: &Receiver
     }
 }
 
-struct ScrubStep {
+struct ScrubChunkResult {
     bytes: u64,
     has_more: bool,
 }
@@ -115,7 +115,7 @@ fn scrub_next_chunk(
     state: &StateHandle,
     round: &mut ScrubRound,
     chunk_bytes: u64,
-) -> Result<ScrubStep, StoreError> {
+) -> Result<ScrubChunkResult, StoreError> {
     let current = state.current_generation();
     if current.number != round.generation {
         *round = ScrubRound::begin(state);
@@ -124,7 +124,7 @@ fn scrub_next_chunk(
     round.bytes += read.bytes;
     let has_more = read.next.is_some();
     round.cursor = read.next.unwrap_or_default();
-    Ok(ScrubStep {
+    Ok(ScrubChunkResult {
         bytes: read.bytes,
         has_more,
     })
@@ -132,7 +132,7 @@ fn scrub_next_chunk(
 
 fn record_progress_metric(state: &StateHandle, round: &ScrubRound, expected: Option<u64>) {
     let files = || {
-        let found = state.properties().ok()?;
+        let found = state.poll_store_metrics().ok()?;
         Some(found.table_bytes + found.blob_bytes)
     };
     let all = expected.or_else(files).unwrap_or(0).max(round.bytes).max(1);

@@ -34,12 +34,12 @@ impl StateView {
     }
 
     /// Returns the index of the last entry that the view includes.
-    pub fn applied(&self) -> LogIndex {
+    pub fn applied_index(&self) -> LogIndex {
         self.applied
     }
 
     /// Returns a consistency token for this view.
-    pub fn token(&self) -> ConsistencyToken {
+    pub fn consistency_token(&self) -> ConsistencyToken {
         ConsistencyToken {
             group: 0,
             term: self.term,

@@ -24,7 +24,7 @@ pub(crate) async fn measure_free_space(
         free_bytes,
         reserve_bytes,
     });
-    lease.report_disk(disk);
+    lease.report_disk_space(disk);
     disk
 }
 

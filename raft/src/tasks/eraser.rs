@@ -54,7 +54,7 @@ impl DiskEraser {
     /// Runs erasure passes until the node stops.
     pub(crate) async fn run(self) {
         let stop = &self.trimmer.stop;
-        while let Some(served) = stop.run_until_cancelled(self.run_for_generation()).await {
+        while let Some(served) = stop.run_until_cancelled(self.run_until_state_replaced()).await {
             if let Err(error) = served {
                 self.state.report_failure(FatalError::from_store_error(&error));
                 return stop.cancelled().await;
@@ -63,15 +63,15 @@ impl DiskEraser {
     }
 
     /// Runs erasure passes until a snapshot replaces the state.
-    async fn run_for_generation(&self) -> Result<(), StoreError> {
-        let path = self.record_path();
+    async fn run_until_state_replaced(&self) -> Result<(), StoreError> {
+        let path = self.progress_file_path();
         let mut saved = ErasureProgress::load(&path);
         let mut record = saved;
         loop {
             let (last, now) = self.last_erasure_position()?;
             // Order: read first, then check that no snapshot has replaced the database. This proves that the read came
             // from the database that `record` belongs to.
-            if self.record_path() != path {
+            if self.progress_file_path() != path {
                 return Ok(());
             }
             let pending = last.index > record.clean.index;
@@ -82,7 +82,7 @@ impl DiskEraser {
                 record.clean.time_micros = last.time_micros;
             } else if let Some(pass) = record.pass {
                 self.finish_pass(pass).await?;
-                if self.record_path() != path {
+                if self.progress_file_path() != path {
                     return Ok(());
                 }
                 record = ErasureProgress {
@@ -90,7 +90,7 @@ impl DiskEraser {
                     pass: None,
                 };
                 tracing::info!(what = ?self.kind, index = pass.upto.index, "erased data was removed from the disk");
-            } else if record.is_due(now, self.within) {
+            } else if record.is_pass_due(now, self.within) {
                 record.pass = Some(self.begin_pass(last).await?);
             }
             if pending && record != saved {
@@ -108,7 +108,7 @@ impl DiskEraser {
     /// later one as the current time. The next erasure pass then starts too early rather than too late.
     fn last_erasure_position(&self) -> Result<(ErasurePosition, Timestamp), StoreError> {
         let view = self.state.view()?;
-        let state_time = query::clock(&view)?;
+        let state_time = query::cluster_time(&view)?;
         let wall = self.clock.wall();
         let position = ErasurePosition {
             index: erasure::last_erasure(&view, self.kind)?.map_or(0, |last| last.index.0),
@@ -143,7 +143,7 @@ impl DiskEraser {
             .as_duration();
         sleep((self.within / 8).min(GRACE_MAX).saturating_sub(waited)).await;
         self.purge_log(pass.log_offset).await.map_err(log_purge_error)?;
-        while !self.rewrite_state().await? {}
+        while !self.rewrite_state_files().await? {}
         // Order: remove checkpoints and other copies only after the state's files have been rewritten. Any checkpoint
         // created before the rewrite has hard links to the old files, which contain the erased data.
         self.remove_stale_copies().await;
@@ -158,7 +158,7 @@ impl DiskEraser {
             // leadership, it drops any purge that it had postponed. After that, it only accepts a request for a higher
             // index than the dropped one.
             self.trimmer
-                .purge(last + started_at.elapsed().as_secs() / RETRY_MIN.as_secs())
+                .advance_purge(last + started_at.elapsed().as_secs() / RETRY_MIN.as_secs())
                 .await;
             self.sleep_poll_interval().await;
         }
@@ -169,12 +169,12 @@ impl DiskEraser {
     }
 
     /// Rewrites the state's files. Returns whether the erased rows are gone from disk.
-    async fn rewrite_state(&self) -> Result<bool, StoreError> {
+    async fn rewrite_state_files(&self) -> Result<bool, StoreError> {
         let store = self.state.current_generation().store.clone();
         let tables = self.kind.tables();
         let retry = (self.within / 100).max(RETRY_MIN);
-        let sequence = store.sequence();
-        while block_in_place(|| store.has_view_before(sequence))? {
+        let sequence = store.last_commit_sequence();
+        while block_in_place(|| store.has_open_view_before(sequence))? {
             self.sleep_poll_interval().await;
         }
         // Rewrite only if there is enough free space. All nodes rewrite at about the same time, so filling the disk
@@ -187,7 +187,7 @@ impl DiskEraser {
             sleep(retry).await;
             return Ok(false);
         }
-        let mut replaced = run_blocking(move || store.rewrite(tables)).await?;
+        let mut replaced = run_blocking(move || store.rewrite_table_files(tables)).await?;
         let deadline = Instant::now() + retry;
         loop {
             replaced =
@@ -208,15 +208,20 @@ impl DiskEraser {
 
     /// Removes checkpoints, replaced states and partial downloads. Waits for any transfer that is making progress.
     async fn remove_stale_copies(&self) {
-        let checkpoint_count = self.snapshots.checkpoint_count();
+        let checkpoint_count = self.snapshots.started_checkpoint_count();
         loop {
             let state = self.state.clone();
             let snapshots = self.snapshots.clone();
-            let sending = self.trimmer.peers.transfers().log_needed_after().is_some();
+            let sending = self
+                .trimmer
+                .peers
+                .snapshot_transfers()
+                .log_needed_after_index()
+                .is_some();
             let idle = self.receiver.try_lock_transfers();
             let remove = move || {
                 state.remove_unused_generations();
-                let stale = snapshots.checkpoints_before(checkpoint_count)?;
+                let stale = snapshots.checkpoint_dirs_before(checkpoint_count)?;
                 if idle.is_none() || state.has_retired_generations() || (sending && !stale.is_empty()) {
                     return Ok(false);
                 }
@@ -234,7 +239,7 @@ impl DiskEraser {
         }
     }
 
-    fn record_path(&self) -> PathBuf {
+    fn progress_file_path(&self) -> PathBuf {
         self.state
             .current_generation()
             .store

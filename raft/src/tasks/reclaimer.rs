@@ -85,20 +85,20 @@ impl SpaceReclaimer {
 
     async fn compact(&self, family: TableFamily, idle_for: Duration) -> Result<ReclaimOutcome, StoreError> {
         let store = self.state.current_generation().store.clone();
-        if !store.has_deletions(family) {
+        if !store.has_uncompacted_deletions(family) {
             return Ok(ReclaimOutcome::Skipped);
         }
         let Some((limits, _)) = self.limits_and_free_bytes(&store).await else {
             return Ok(ReclaimOutcome::Skipped);
         };
         // RocksDB's properties need a lock that a flush holds during a sync, which must not delay heartbeats.
-        let table_bytes = block_in_place(|| store.table_bytes(family))?;
+        let table_bytes = block_in_place(|| store.sst_file_bytes(family))?;
         let rate_interval = Duration::from_secs(table_bytes / limits.bytes_per_second);
         if idle_for < rate_interval.max(limits.interval_min) {
             return Ok(ReclaimOutcome::Skipped);
         }
-        let sequence = store.sequence();
-        while block_in_place(|| store.has_view_before(sequence))? {
+        let sequence = store.last_commit_sequence();
+        while block_in_place(|| store.has_open_view_before(sequence))? {
             sleep(POLL_INTERVAL).await;
         }
         self.run_reclaim_step(store, move |store, _, available_bytes| {
@@ -144,7 +144,9 @@ impl SpaceReclaimer {
         let snapshots = self.snapshots.clone();
         let path = store.path();
         let free_bytes = run_blocking(move || {
-            let checkpoints = snapshots.checkpoints_before(snapshots.checkpoint_count()).ok()?;
+            let checkpoints = snapshots
+                .checkpoint_dirs_before(snapshots.started_checkpoint_count())
+                .ok()?;
             checkpoints
                 .is_empty()
                 .then(|| disk::free_bytes(&path).unwrap_or(u64::MAX))

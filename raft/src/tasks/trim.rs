@@ -65,7 +65,7 @@ impl LogTrimmer {
     }
 
     /// Takes one step toward purging the log up to `up_to`, even if the log is within its size limits.
-    pub(crate) async fn purge(&self, up_to: u64) {
+    pub(crate) async fn advance_purge(&self, up_to: u64) {
         self.execute_step(step_toward_purge(
             &self.log.extent(),
             up_to.min(self.last_purgeable_index()),
@@ -100,7 +100,7 @@ impl LogTrimmer {
     /// Returns the last index that may be purged: it has been applied, and no snapshot transfer needs it.
     fn last_purgeable_index(&self) -> u64 {
         let applied = self.state.applied_index().0;
-        let needed = self.peers.transfers().log_needed_after();
+        let needed = self.peers.snapshot_transfers().log_needed_after_index();
         needed.map_or(applied, |needed| applied.min(needed.0))
     }
 
@@ -110,11 +110,14 @@ impl LogTrimmer {
     /// Order: record the data format in the data directory before purging anything, so that the first release refuses
     /// to open the directory.
     fn is_purge_allowed(&self) -> bool {
-        let Ok(format) = query::format(&self.state.view()) else {
+        let Ok(format) = query::data_format(&self.state.view()) else {
             return false;
         };
         let mut dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
-        format >= format::FORMAT_V2 && dir.as_mut().is_some_and(|dir| dir.raise_format(format).is_ok())
+        format >= format::FORMAT_V2
+            && dir
+                .as_mut()
+                .is_some_and(|dir| dir.raise_data_format(format).is_ok())
     }
 }
 

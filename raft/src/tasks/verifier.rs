@@ -96,14 +96,14 @@ impl StateVerifier {
     /// Runs comparisons until the node stops. A newer comparison cancels the one in progress.
     pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) {
         let work = async {
-            let mut view = self.state.next_to_verify().await;
+            let mut view = self.state.next_view_to_verify().await;
             loop {
                 view = tokio::select! {
-                    newer = self.state.next_to_verify() => newer,
+                    newer = self.state.next_view_to_verify() => newer,
                     compared = self.compare_with_peers(view) => {
                         // An unreadable state stops the node.
-                        self.state.fail_on_error(compared).ok();
-                        self.state.next_to_verify().await
+                        self.state.stop_node_on_error(compared).ok();
+                        self.state.next_view_to_verify().await
                     }
                 };
             }
@@ -116,8 +116,9 @@ impl StateVerifier {
 
     async fn compare_with_peers(&self, view: StateView) -> Result<(), StoreError> {
         let me = self.peers.local_id();
-        let index = LogIndex(state::read_last_applied(|key| view.meta(key))?.map_or(0, |id| id.index));
-        let membership = state::read_membership(|key| view.meta(key))?;
+        let index =
+            LogIndex(state::read_last_applied(|key| view.read_metadata_row(key))?.map_or(0, |id| id.index));
+        let membership = state::read_membership(|key| view.read_metadata_row(key))?;
         let members: Vec<NodeId> = membership.nodes().map(|(id, _)| NodeId(*id)).collect();
         // Skip comparisons from before this node joined the cluster. A new node sees them when it applies old
         // `VerifyState` entries to catch up.
@@ -204,7 +205,7 @@ impl StateVerifier {
             gauge!(STATE_MISMATCH).set(0);
         }
         match comparison.digest(self.peers.local_id()).zip(comparison.majority_digest()) {
-            Some((own, agreed)) if comparison.differs_from_majority(self.peers.local_id()) => self.stop_serving(format!(
+            Some((own, agreed)) if comparison.differs_from_majority(self.peers.local_id()) => self.stop_diverged_node(format!(
                 "its state differs from that of a majority: at index {index} its digest is {own}, but theirs is \
                  {agreed}"
             )),
@@ -216,7 +217,7 @@ impl StateVerifier {
     /// Stops the node because its state has diverged.
     /// Order: mark the data directory as diverged first, or a process supervisor could restart the node with that
     /// state.
-    fn stop_serving(&self, reason: String) {
+    fn stop_diverged_node(&self, reason: String) {
         let dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(Err(error)) = dir.as_ref().map(|dir| dir.mark_diverged(&reason)) {
             tracing::error!(error = %format_error_chain(&error), "the data directory could not be marked as diverged, so the node could be restarted with a state \

@@ -62,7 +62,7 @@ impl MemberClocks {
             .filter(|(_, offset)| {
                 let agreeing = known
                     .values()
-                    .filter(|other| self.is_within_bound(**offset, **other));
+                    .filter(|other| self.is_within_skew_limit(**offset, **other));
                 agreeing.count() >= needed
             })
             .map(|(node, _)| *node)
@@ -97,7 +97,7 @@ impl MemberClocks {
         known.map(|(node, offset)| (*node, *offset)).collect()
     }
 
-    fn is_within_bound(&self, first: ClockOffset, other: ClockOffset) -> bool {
+    fn is_within_skew_limit(&self, first: ClockOffset, other: ClockOffset) -> bool {
         first.abs_diff(other) <= self.bound
     }
 }

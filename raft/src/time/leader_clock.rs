@@ -38,7 +38,7 @@ struct LeaderClockState {
     term: Option<u64>,
     voters: BTreeSet<NodeId>,
     readings: BTreeMap<NodeId, ClockReading>,
-    inherited: Option<InheritedTimes>,
+    inherited: Option<PreviousTermTimes>,
     state_clock: Option<StateClock>,
 }
 
@@ -50,7 +50,7 @@ struct ClockReading {
 
 /// The times that a new leader inherits from earlier terms.
 #[derive(Clone, Copy, Debug)]
-struct InheritedTimes {
+struct PreviousTermTimes {
     state: Timestamp,
     // The offset from this node's monotonic clock to the state's time as the previous leader announced it.
     follower_time: Option<ClockOffset>,
@@ -139,14 +139,14 @@ impl LeaderClock {
     }
 
     /// Records that `node` reported the wall clock time `wall`, in a message received at `at`.
-    pub(crate) fn record_reading(&self, node: NodeId, wall: Timestamp, at: Instant) {
+    pub(crate) fn record_member_wall_time(&self, node: NodeId, wall: Timestamp, at: Instant) {
         let offset = offset_from_monotonic(wall, self.micros_since_origin(at));
         self.lock().readings.insert(node, ClockReading { offset, at });
         self.notify_changed();
     }
 
     /// Whether [`LeaderClock::start_term`] was called in this term.
-    pub(crate) fn is_started(&self, term: u64) -> bool {
+    pub(crate) fn is_term_started(&self, term: u64) -> bool {
         let inner = self.lock();
         inner.term == Some(term) && inner.inherited.is_some()
     }
@@ -154,10 +154,10 @@ impl LeaderClock {
     /// Records that all entries from terms before `term` are applied, so that the state's clock can start. `state` is
     /// the time stored in the state, and `follower_time` is the current time according to the previous leader.
     pub(crate) fn start_term(&self, term: u64, state: Timestamp, follower_time: Option<Timestamp>) {
-        let now = self.now();
+        let now = self.monotonic_now_micros();
         let mut inner = self.lock();
         if inner.term == Some(term) && inner.inherited.is_none() {
-            inner.inherited = Some(InheritedTimes {
+            inner.inherited = Some(PreviousTermTimes {
                 state,
                 follower_time: follower_time.map(|time| offset_from_monotonic(time, now)),
             });
@@ -168,7 +168,7 @@ impl LeaderClock {
 
     /// Returns the state's time if it is available now. If `term` is set, this node must be the leader in that term.
     pub(crate) fn try_timestamp(&self, term: Option<u64>) -> Result<TermTimestamp, TimestampError> {
-        let now = self.now();
+        let now = self.monotonic_now_micros();
         let mut inner = self.lock();
         let leader_term = inner.term.ok_or(TimestampError::NotLeading)?;
         if term.is_some_and(|term| term != leader_term) {
@@ -212,7 +212,12 @@ impl LeaderClock {
         })
     }
 
-    fn begin_state_clock(&self, inherited: InheritedTimes, median_time: Timestamp, now: u64) -> StateClock {
+    fn begin_state_clock(
+        &self,
+        inherited: PreviousTermTimes,
+        median_time: Timestamp,
+        now: u64,
+    ) -> StateClock {
         let follower_time = inherited
             .follower_time
             .map(|follower_time| time_at_offset(follower_time, now));
@@ -256,7 +261,7 @@ impl LeaderClock {
 
     /// Returns what the leader knows about the members' clocks, or `None` if this node is not the leader.
     pub(crate) fn observe_clocks(&self) -> Option<ClockObservation> {
-        let now = self.now();
+        let now = self.monotonic_now_micros();
         let mut inner = self.lock();
         let term = inner.term?;
         let clocks = self.member_clocks(&inner, now);
@@ -300,7 +305,7 @@ impl LeaderClock {
         }
     }
 
-    fn now(&self) -> u64 {
+    fn monotonic_now_micros(&self) -> u64 {
         self.micros_since_origin(self.clock.monotonic())
     }
 

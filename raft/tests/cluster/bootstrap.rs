@@ -48,7 +48,7 @@ async fn init_fails_until_absent_member_starts() {
     let mut cluster = TestCluster::start_uninitialized(3).await;
     cluster.stop(3).await;
 
-    let rejected = expect_ineligible_members(cluster.replica(1).init(cluster.members()).await);
+    let rejected = expect_ineligible_members(cluster.replica(1).init_cluster(cluster.members()).await);
 
     assert_eq!(rejected.len(), 1, "{rejected:?}");
     assert_eq!(rejected[0].node, NodeId(3));
@@ -57,7 +57,7 @@ async fn init_fails_until_absent_member_starts() {
     assert!(is_uninitialized(&cluster));
 
     cluster.start(3).await;
-    cluster.replica(1).init(cluster.members()).await.unwrap();
+    cluster.replica(1).init_cluster(cluster.members()).await.unwrap();
     cluster.wait_until_all_joined().await;
 }
 
@@ -70,12 +70,12 @@ async fn init_rejects_member_with_wrong_node_id() {
         .filter(|(node, _)| *node != NodeId(3))
         .collect();
 
-    let rejected = expect_ineligible_members(cluster.replica(1).init(swapped).await);
+    let rejected = expect_ineligible_members(cluster.replica(1).init_cluster(swapped).await);
 
     assert_eq!(rejected[0].node, NodeId(2));
     assert!(rejected[0].reason.contains("is node 3"), "{rejected:?}");
     assert!(is_uninitialized(&cluster));
-    cluster.replica(1).init(cluster.members()).await.unwrap();
+    cluster.replica(1).init_cluster(cluster.members()).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -85,7 +85,7 @@ async fn init_rejects_wrong_own_address() {
     let rejected = expect_ineligible_members(
         cluster
             .replica(1)
-            .init(members_with_address(&cluster, 1, free_addresses()))
+            .init_cluster(members_with_address(&cluster, 1, free_addresses()))
             .await,
     );
 
@@ -99,13 +99,13 @@ async fn init_rejects_member_of_other_cluster() {
     let cluster = TestCluster::start_uninitialized(3).await;
     let with_foreign = members_with_address(&cluster, 3, other.members()[&NodeId(3)].clone());
 
-    let rejected = expect_ineligible_members(cluster.replica(1).init(with_foreign).await);
+    let rejected = expect_ineligible_members(cluster.replica(1).init_cluster(with_foreign).await);
 
     assert_eq!(rejected[0].node, NodeId(3));
     assert!(rejected[0].reason.contains("belongs to cluster"), "{rejected:?}");
     assert!(is_uninitialized(&cluster));
     create_tenant(&other.replica(3), "acme").await;
-    cluster.replica(1).init(cluster.members()).await.unwrap();
+    cluster.replica(1).init_cluster(cluster.members()).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -119,7 +119,8 @@ async fn concurrent_inits_never_form_two_clusters() {
 
     let first = cluster.replica(1);
     let third = cluster.replica(3);
-    let (first_result, third_result) = tokio::join!(first.init(without(3)), third.init(without(1)));
+    let (first_result, third_result) =
+        tokio::join!(first.init_cluster(without(3)), third.init_cluster(without(1)));
 
     assert!(
         first_result.is_err() || third_result.is_err(),
@@ -184,7 +185,7 @@ async fn only_one_of_node_and_its_copy_keeps_running() {
     let copy = start_replica(&cluster, config).await.unwrap();
     let leader = cluster.replica(cluster.leader().await);
     eventually("the leader hears the copy", || {
-        leader.leadership().is_some_and(|leadership| {
+        leader.leader_view().is_some_and(|leadership| {
             leadership.members.iter().any(|member| {
                 member
                     .report

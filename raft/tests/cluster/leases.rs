@@ -52,14 +52,14 @@ async fn every_node_gets_lease_and_state_time() {
     let before: Vec<_> = cluster
         .running_nodes()
         .into_iter()
-        .map(|node| cluster.replica(node).lease().state_now())
+        .map(|node| cluster.replica(node).lease().state_time_now())
         .collect();
 
     cluster.clock.advance(Duration::from_millis(500));
 
     for (node, before) in cluster.running_nodes().into_iter().zip(before) {
         let lease = cluster.replica(node).lease();
-        let now = lease.state_now();
+        let now = lease.state_time_now();
         assert!(now >= before.plus(Span::from_millis(500)), "it is counted on");
         assert!(now <= cluster.clock.wall(), "it is not ahead of the leader");
         assert!(lease.remaining() <= Duration::from_secs(2));
@@ -77,12 +77,12 @@ async fn delivery_lag_propagates_to_all_nodes() {
             lag,
             ..DeliveryLoad::default()
         });
-        follower.report_work(PendingWork {
+        follower.report_pending_work(PendingWork {
             load,
             ..PendingWork::default()
         });
 
-        let knows = |node| cluster.replica(node).delivery_lag() == lag;
+        let knows = |node| cluster.replica(node).max_member_delivery_lag() == lag;
         eventually("all nodes know the lag", || {
             cluster.running_nodes().into_iter().all(knows)
         })
@@ -104,12 +104,12 @@ async fn leader_receives_member_reports() {
         }),
     };
     for node in cluster.running_nodes() {
-        cluster.replica(node).report_work(work.clone());
+        cluster.replica(node).report_pending_work(work.clone());
         cluster.replica(node).report_fence(LogIndex(2));
     }
 
     eventually("all reports are here", || {
-        leader.leadership().is_some_and(|leadership| {
+        leader.leader_view().is_some_and(|leadership| {
             leadership.previous_leases_expired
                 && leadership.members.len() == 3
                 && leadership.members.iter().all(|member| {
@@ -123,7 +123,7 @@ async fn leader_receives_member_reports() {
     })
     .await;
     let follower = cluster.replica(cluster.follower().await);
-    assert_eq!(follower.leadership(), None);
+    assert_eq!(follower.leader_view(), None);
     let status = follower.cluster_status().await.unwrap();
     assert!(
         status

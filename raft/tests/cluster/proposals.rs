@@ -99,10 +99,10 @@ async fn repeated_init_requires_same_members() {
     let cluster = TestCluster::start_three_nodes().await;
     let cluster_id = cluster.replica(1).status().cluster;
 
-    cluster.replica(2).init(cluster.members()).await.unwrap();
+    cluster.replica(2).init_cluster(cluster.members()).await.unwrap();
     let mut others = cluster.members();
     others.remove(&NodeId(3));
-    let rejected = cluster.replica(1).init(others).await;
+    let rejected = cluster.replica(1).init_cluster(others).await;
 
     assert_eq!(rejected, Err(InitError::AlreadyInitialised));
     assert_eq!(cluster.replica(2).status().cluster, cluster_id);
@@ -115,7 +115,7 @@ async fn non_member_cannot_initialize_cluster() {
     let addresses = members.remove(&NodeId(1)).unwrap();
     members.insert(NodeId(2), addresses);
 
-    let rejected = cluster.replica(1).init(members).await;
+    let rejected = cluster.replica(1).init_cluster(members).await;
 
     assert!(matches!(rejected, Err(InitError::Members(_))), "{rejected:?}");
 }
@@ -126,7 +126,7 @@ async fn leader_proposal_is_bound_to_its_term() {
     let leader = cluster.replica(cluster.leader().await);
     let mut term = None;
     eventually("the leader knows that it leads", || {
-        term = leader.leadership().map(|leadership| leadership.term);
+        term = leader.leader_view().map(|leadership| leadership.term);
         term.is_some()
     })
     .await;

@@ -68,7 +68,7 @@ impl TestCluster {
     pub(crate) async fn start_three_nodes() -> Self {
         let mut world = Self::start_uninitialized(3).await;
         let first = world.replica(1);
-        first.init(world.members.clone()).await.unwrap();
+        first.init_cluster(world.members.clone()).await.unwrap();
         world.wait_until_all_joined().await;
         world
     }

@@ -27,7 +27,7 @@ async fn propose_and_read_time(replica: &Replica, id: &str) -> Timestamp {
                     .await_applied(proposed.index, ELECTION_WAIT)
                     .await
                     .unwrap();
-                return query::clock(&replica.view()).unwrap();
+                return query::cluster_time(&replica.view()).unwrap();
             }
             Err(error) => assert!(
                 started_at.elapsed() < ELECTION_WAIT,
@@ -71,7 +71,7 @@ async fn skewed_follower_is_reported_and_ignored() {
         assert_eq!(cluster.leader().await, leader);
         wait_for_all_leases(&cluster).await;
         // Timestamps for outgoing requests use the majority's time, not the node's own clock.
-        assert_near_true_time(&cluster, cluster.replica(follower).lease().wall_now());
+        assert_near_true_time(&cluster, cluster.replica(follower).lease().wall_time_now());
         let mut reported = None;
         let queried = cluster.replica(follower);
         let started_at = Instant::now();

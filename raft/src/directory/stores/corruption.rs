@@ -76,7 +76,7 @@ async fn stopped_node_dir_with_purge(node: u64, purged: Option<u64>) -> tempfile
                 }
             })
         });
-        let meta = crate::state::meta_rows(&log_id_at(index), None);
+        let meta = crate::state::build_metadata_rows(&log_id_at(index), None);
         let store = &stores.state.current_generation().store;
         store.commit(&WriteSet(rows.collect()), &meta).unwrap();
         if index == LAST_INDEX / (1 + node) {

@@ -55,7 +55,7 @@ async fn restart_after_purge_keeps_membership() {
         .unwrap();
     load_initial_state(&mut reopened).await;
 
-    assert_eq!(reopened.state.view().unwrap().applied(), LogIndex(19));
+    assert_eq!(reopened.state.view().unwrap().applied_index(), LogIndex(19));
     assert_eq!(reopened.log.try_get_log_entries(0..).await.unwrap().len(), 10);
     assert!(members.membership().get_node(&NODE.0).is_some());
 }
@@ -83,7 +83,7 @@ async fn purged_log_behind_state_is_reset() {
         let log = reopened.log.get_log_state().await.unwrap();
         assert_eq!(log.last_log_id, Some(entry_in_later_term(22).log_id));
         assert_eq!(log.last_purged_log_id, Some(entry_in_later_term(22).log_id));
-        assert_eq!(reopened.state.view().unwrap().applied(), LogIndex(22));
+        assert_eq!(reopened.state.view().unwrap().applied_index(), LogIndex(22));
         append(&mut reopened, entry_in_later_term(23)).await;
         drop(reopened);
         load_initial_state(&mut open_stores(root.path()).unwrap()).await;

@@ -41,7 +41,7 @@ async fn state_from_later_term_than_log_is_rebuilt() {
     drop(stores);
 
     let mut found = open_stores(root.path()).unwrap();
-    assert_eq!(found.state.view().unwrap().applied(), LogIndex(0));
+    assert_eq!(found.state.view().unwrap().applied_index(), LogIndex(0));
     StorageHelper::new(&mut found.log, &mut found.machine)
         .with_id(NODE.0)
         .get_initial_state()
@@ -174,14 +174,14 @@ async fn killed_node_recovers_acknowledged_entries() {
         let last = found.log.get_log_state().await.unwrap().last_log_id;
         assert_eq!(last, Some(entry(index).log_id));
         // The applied index may lag by one entry, because the commit index is synced only with the next log flush.
-        let applied = found.state.view().unwrap().applied();
+        let applied = found.state.view().unwrap().applied_index();
         assert!(
             applied >= LogIndex(index.saturating_sub(1)),
             "{applied} of {index}"
         );
-        let clock = pushrail_machine::query::clock(&found.state.view().unwrap()).unwrap();
+        let clock = pushrail_machine::query::cluster_time(&found.state.view().unwrap()).unwrap();
         assert_eq!(clock, Timestamp(1000 * applied.0));
-        assert!(found.dir.boot() > stores.dir.boot());
+        assert!(found.dir.boot_number() > stores.dir.boot_number());
     }
 }
 
@@ -196,7 +196,7 @@ async fn clean_shutdown_needs_no_replay() {
 
     let found = open_stores(root.path()).unwrap();
 
-    assert_eq!(found.state.view().unwrap().applied(), LogIndex(4));
+    assert_eq!(found.state.view().unwrap().applied_index(), LogIndex(4));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -303,7 +303,7 @@ async fn state_ahead_of_log_is_rebuilt() {
     drop(stores);
 
     let mut found = open_stores(root.path()).unwrap();
-    assert_eq!(found.state.view().unwrap().applied(), LogIndex(0));
+    assert_eq!(found.state.view().unwrap().applied_index(), LogIndex(0));
     StorageHelper::new(&mut found.log, &mut found.machine)
         .with_id(NODE.0)
         .get_initial_state()
@@ -313,5 +313,5 @@ async fn state_ahead_of_log_is_rebuilt() {
     let log = found.log.get_log_state().await.unwrap();
     assert_eq!(log.last_log_id, Some(entry(4).log_id));
     assert_eq!(log.last_purged_log_id, None);
-    assert!(found.state.view().unwrap().applied() >= LogIndex(3));
+    assert!(found.state.view().unwrap().applied_index() >= LogIndex(3));
 }

@@ -43,7 +43,7 @@ fn lease_expiry_includes_safety_margin() {
 
     assert!(!lease_table.is_expired(NodeId(2), later + LEASE_DURATION));
     assert!(lease_table.is_expired(NodeId(2), later + LEASE_DURATION + LEASE_MARGIN));
-    assert_eq!(lease_table.fence(NodeId(2)), Some(LogIndex(7)));
+    assert_eq!(lease_table.last_reported_fence(NodeId(2)), Some(LogIndex(7)));
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn report_without_grant_does_not_extend_lease() {
     lease_table.record_report(3, NodeId(2), report(5, 8), later);
     lease_table.record_report(3, NodeId(3), report(1, 0), later);
 
-    assert_eq!(lease_table.fence(NodeId(2)), Some(LogIndex(8)));
+    assert_eq!(lease_table.last_reported_fence(NodeId(2)), Some(LogIndex(8)));
     for node in [2, 3] {
         assert!(!lease_table.is_expired(NodeId(node), start + LEASE_DURATION));
         assert!(lease_table.is_expired(NodeId(node), start + LEASE_DURATION + LEASE_MARGIN));
@@ -132,7 +132,7 @@ fn new_term_clears_lease_table() {
 
     lease_table.become_leader(4, start);
 
-    assert_eq!(lease_table.fence(NodeId(2)), None);
+    assert_eq!(lease_table.last_reported_fence(NodeId(2)), None);
 }
 
 #[test]

@@ -108,7 +108,7 @@ impl LogStore {
         // A killed process may leave unsynced entries. The node will now report them as stored, so sync them first.
         check::sync_files_from(&config.wal, &options.dir, sealed.chunk).map_err(failed)?;
         // Order: update the watermark after the checks, so that it stays unchanged if the log is rejected.
-        watermark.record_boot()?;
+        watermark.stamp_with_current_boot()?;
         let (tasks, received) = std::sync::mpsc::channel();
         let end = check::log_end_offset(&options.dir).map_err(failed)?;
         let group = GroupCommit::new(

@@ -67,7 +67,7 @@ pub(super) fn ready_nodes(leases: &BTreeMap<NodeId, MemberLease>, now: Instant) 
 }
 
 /// Returns how many of `voters` have caught up and have reported after `since`.
-pub(super) fn count_reported_since(
+pub(super) fn count_ready_voters_since(
     leases: &BTreeMap<NodeId, MemberLease>,
     voters: &BTreeSet<NodeId>,
     since: Instant,

@@ -74,10 +74,10 @@ fn rejects_duplicate_process_with_reason() {
     assert!(send_from(&first).is_ok());
 
     let rejected = send_from(&copy).unwrap_err();
-    copy.inspect_peer_error(&rejected);
+    copy.detect_duplicate_from_error(&rejected);
 
     assert_eq!(rejected.code(), Code::AlreadyExists);
-    assert!(copy.superseded_reason().is_some());
+    assert!(copy.outdated_data_dir_reason().is_some());
     assert!(send_from(&first).is_ok(), "the first one goes on");
 }
 

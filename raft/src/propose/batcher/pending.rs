@@ -54,7 +54,7 @@ impl PendingBatch {
         let mut commands = Vec::new();
         let mut count = 0;
         while let Some(next) = waiting.front() {
-            let with_next = load.plus(next.cost());
+            let with_next = load.plus(next.size_and_weight());
             let full = !with_next.fits_in_entry() || count >= BATCH_COMMANDS_MAX;
             if next.required_term != required_term || (full && !waiters.is_empty()) {
                 break;

@@ -92,7 +92,7 @@ impl FakeLeader {
     pub(super) fn disconnect(&self, in_flight: Vec<BatchNumber>) {
         self.lost
             .sender
-            .send(LinkClosed {
+            .send(LeaderLinkClosed {
                 session: self.lost.session,
                 in_flight,
                 reason: "the line is dead".to_owned(),

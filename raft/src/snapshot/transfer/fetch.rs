@@ -106,7 +106,7 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Snaps
             let length = existing_bytes;
             self.send_request(Wish::Sum(proto::SnapshotBeginning { file: number, length }))
                 .await?;
-            let Part::Sum(remote_checksum) = next_part(&mut self.parts).await? else {
+            let Part::Sum(remote_checksum) = receive_next_message(&mut self.parts).await? else {
                 return Err(Status::invalid_argument("expected a checksum"));
             };
             if remote_checksum == opened.sum {
@@ -131,7 +131,7 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Snaps
                 requested += u64::from(length);
             }
             let Some(range) = in_flight.pop_front() else { break };
-            let Part::Piece(chunk) = next_part(&mut self.parts).await? else {
+            let Part::Piece(chunk) = receive_next_message(&mut self.parts).await? else {
                 return Err(Status::invalid_argument("expected a chunk"));
             };
             let target = Arc::clone(&target);
@@ -182,7 +182,7 @@ pub(super) fn request_message(request: Wish) -> proto::SnapshotWish {
     proto::SnapshotWish { wish: Some(request) }
 }
 
-pub(super) async fn next_part(
+pub(super) async fn receive_next_message(
     parts: &mut (impl Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send),
 ) -> Result<Part, Status> {
     let disconnected = || Status::unavailable("the node that sends the snapshot disconnected");

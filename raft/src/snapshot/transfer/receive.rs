@@ -15,7 +15,7 @@ use crate::log::store::LogStore;
 use crate::metrics::SNAPSHOTS_INSTALLED_TOTAL;
 use crate::peer::connections::PeerRegistry;
 use crate::snapshot::transfer::fetch::{
-    ChunkRequestSender, SnapshotDownload, next_part, request_message, run_blocking,
+    ChunkRequestSender, SnapshotDownload, receive_next_message, request_message, run_blocking,
 };
 use crate::snapshot::{Snapshot, SnapshotStore};
 use crate::state::local::LocalState;
@@ -137,7 +137,7 @@ impl SnapshotReceiver {
         mut parts: impl Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send,
         requests: &ChunkRequestSender,
     ) -> Result<Vote, Status> {
-        let Part::Offer(offer) = next_part(&mut parts).await? else {
+        let Part::Offer(offer) = receive_next_message(&mut parts).await? else {
             return Err(Status::invalid_argument(
                 "a snapshot transfer must begin with an offer",
             ));

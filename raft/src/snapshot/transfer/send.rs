@@ -49,7 +49,9 @@ pub(crate) async fn send_snapshot(
     let offer = offered
         .build_offer(vote)
         .map_err(|error| read_failure_status(&error))?;
-    let transfer = peers.transfers().begin(target, after, offered.total_bytes());
+    let transfer = peers
+        .snapshot_transfers()
+        .register_transfer(target, after, offered.total_bytes());
     tracing::info!(node = %target, files = offer.files.len(), bytes = offered.total_bytes(), "sending a snapshot");
     let disconnected = || Status::unavailable("the other node stopped receiving the snapshot");
     let to_message = |part| proto::SnapshotPart { part: Some(part) };

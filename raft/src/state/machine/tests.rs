@@ -100,7 +100,7 @@ async fn apply(machine: &mut StateMachine, entries: impl IntoIterator<Item = Log
 }
 
 fn read_state_time(state: &StateHandle) -> Timestamp {
-    pushrail_machine::query::clock(&state.view().unwrap()).unwrap()
+    pushrail_machine::query::cluster_time(&state.view().unwrap()).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -136,9 +136,12 @@ async fn views_show_applied_entries_and_index() {
         .unwrap();
 
     let after = state.view().unwrap();
-    assert_eq!((before.applied(), after.applied()), (LogIndex(0), LogIndex(3)));
     assert_eq!(
-        (read_state_time(&state), after.token().term),
+        (before.applied_index(), after.applied_index()),
+        (LogIndex(0), LogIndex(3))
+    );
+    assert_eq!(
+        (read_state_time(&state), after.consistency_token().term),
         (Timestamp(3_000_000), 1)
     );
     assert!(progress.has_changed().unwrap());
@@ -155,7 +158,7 @@ async fn unknown_entry_is_fatal_and_writes_nothing() {
     let rejected = apply(&mut machine, [cluster_id_entry(2, 9), unknown]).await;
 
     assert!(rejected.is_err());
-    assert_eq!(state.view().unwrap().applied(), LogIndex(1));
+    assert_eq!(state.view().unwrap().applied_index(), LogIndex(1));
     assert_eq!(read_state_time(&state), Timestamp(1_000_000));
     assert!(state.watch_failure().borrow().is_some());
     // Later entries are rejected too.
@@ -195,7 +198,7 @@ async fn row_limit_splits_entries_across_writes() {
     let rejected = apply(&mut machine, entries.into_iter().chain([unknown])).await;
 
     assert!(rejected.is_err());
-    let applied = state.view().unwrap().applied();
+    let applied = state.view().unwrap().applied_index();
     assert!(LogIndex(6) <= applied && applied <= LogIndex(8), "{applied:?}");
     assert_eq!(read_state_time(&state), Timestamp(1_000_000 * applied.0));
 }
@@ -209,7 +212,7 @@ async fn no_entry_is_applied_twice() {
         .unwrap();
 
     assert!(apply(&mut machine, [cluster_id_entry(2, 9)]).await.is_err());
-    assert_eq!(state.view().unwrap().applied(), LogIndex(2));
+    assert_eq!(state.view().unwrap().applied_index(), LogIndex(2));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -229,20 +232,20 @@ async fn state_flushes_after_apply_threshold() {
     fs::create_dir(&options.dir).unwrap();
     fs::create_dir(&options.snapshots).unwrap();
     let (mut machine, state) = StateMachine::open(options, HintSender::default()).unwrap();
-    assert_eq!(state.properties().unwrap().table_bytes, 0);
+    assert_eq!(state.poll_store_metrics().unwrap().table_bytes, 0);
 
     apply(&mut machine, [cluster_id_entry(1, 9)]).await.unwrap();
     // The flush runs in the background, and dropping the state machine waits for it.
     drop(machine);
 
-    assert!(state.properties().unwrap().table_bytes > 0);
+    assert!(state.poll_store_metrics().unwrap().table_bytes > 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn background_write_error_stops_node() {
     let root = tempfile::tempdir().unwrap();
     let (_machine, state) = open_machine(root.path());
-    let healthy = state.properties().unwrap();
+    let healthy = state.poll_store_metrics().unwrap();
     assert_eq!(*state.watch_failure().borrow(), None);
 
     state.check_background_errors(&RocksProperties {
@@ -265,10 +268,10 @@ async fn restart_installs_downloaded_snapshot() {
         .unwrap();
     let (mut target, _) = open_machine(to.path());
     apply(&mut target, [cluster_id_entry(1, 9)]).await.unwrap();
-    let sent = source.snapshots().create_checkpoint().unwrap();
-    let arriving = target.snapshots().downloading_dir();
+    let sent = source.snapshot_store().create_checkpoint().unwrap();
+    let arriving = target.snapshot_store().downloading_dir();
     fs::rename(sent.path(), &arriving).unwrap();
-    target.snapshots().finish_download().unwrap();
+    target.snapshot_store().finish_download().unwrap();
     // Simulate a crash that also left a partial download and an outgoing checkpoint.
     fs::create_dir(&arriving).unwrap();
     fs::create_dir(to.path().join("snapshots/sending-0")).unwrap();
@@ -276,7 +279,7 @@ async fn restart_installs_downloaded_snapshot() {
 
     let (mut reopened, state) = open_machine(to.path());
 
-    assert_eq!(state.view().unwrap().applied(), LogIndex(5));
+    assert_eq!(state.view().unwrap().applied_index(), LogIndex(5));
     let shown = reopened.get_current_snapshot().await.unwrap().unwrap().meta;
     assert_eq!(shown.last_log_id.map(|id| id.index), Some(5));
     let left = fs::read_dir(to.path().join("snapshots")).unwrap();
@@ -312,11 +315,11 @@ async fn snapshot_install_keeps_old_views_valid() {
     assert!(progress.generation > generation);
     assert_eq!(progress.applied, snapshot.meta.last_log_id);
     assert_eq!(
-        (old.applied(), state.view().unwrap().applied()),
+        (old.applied_index(), state.view().unwrap().applied_index()),
         (LogIndex(1), LogIndex(5))
     );
     assert_eq!(
-        pushrail_machine::query::clock(&old).unwrap(),
+        pushrail_machine::query::cluster_time(&old).unwrap(),
         Timestamp(1_000_000)
     );
     assert!(to.path().join("state/db-1").exists());
@@ -327,7 +330,7 @@ async fn snapshot_install_keeps_old_views_valid() {
     apply(&mut target, [cluster_id_entry(6, 9)]).await.unwrap();
     drop((target, state));
     let (_, reopened) = open_machine(to.path());
-    assert_eq!(reopened.view().unwrap().applied(), LogIndex(6));
+    assert_eq!(reopened.view().unwrap().applied_index(), LogIndex(6));
     assert_eq!(reopened.watch_progress().borrow().generation, progress.generation);
 }
 
@@ -350,5 +353,5 @@ async fn rejects_snapshot_with_mismatched_metadata() {
     let rejected = target.install_snapshot(&other, snapshot.snapshot).await;
 
     assert!(rejected.is_err());
-    assert_eq!(state.view().unwrap().applied(), LogIndex(0));
+    assert_eq!(state.view().unwrap().applied_index(), LogIndex(0));
 }

@@ -89,7 +89,7 @@ impl ErasureProgress {
 
     /// Whether it is time to begin a pass that removes the pending erasures from disk. `within` is the time limit for
     /// removing them. Erasures accumulate during its first half, and the second half is left for the pass.
-    pub(super) fn is_due(&self, now: Timestamp, within: Duration) -> bool {
+    pub(super) fn is_pass_due(&self, now: Timestamp, within: Duration) -> bool {
         now.since(Timestamp(self.clean.time_micros)) >= Span::from_duration(within / 2)
     }
 }
@@ -106,7 +106,8 @@ mod tests {
             index: 7,
             time_micros: 1000,
         };
-        let is_due = |now| ErasureProgress::load(&path).is_due(Timestamp(now), Duration::from_micros(200));
+        let is_due =
+            |now| ErasureProgress::load(&path).is_pass_due(Timestamp(now), Duration::from_micros(200));
 
         ErasureProgress { clean, pass: None }.save(&path).unwrap();
 

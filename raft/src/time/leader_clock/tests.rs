@@ -37,7 +37,7 @@ impl TestLeader {
         let true_time = crate::time::clock::SystemClock.wall();
         let wall = true_time.plus(Span::from_duration(ahead));
         self.leader_clock
-            .record_reading(NodeId(node), wall, self.clock.monotonic());
+            .record_member_wall_time(NodeId(node), wall, self.clock.monotonic());
     }
 
     fn time(&self) -> Timestamp {
@@ -146,7 +146,7 @@ fn clock_reading_still_counts_after_node_stops() {
     fixture.clock.advance(HOUR);
 
     // Node 2 is down, and node 3 reports a clock that is off by a year.
-    fixture.leader_clock.record_reading(
+    fixture.leader_clock.record_member_wall_time(
         NodeId(3),
         fixture.clock.wall().plus(Span::from_duration(YEAR)),
         fixture.clock.monotonic(),

@@ -179,7 +179,7 @@ async fn reset_discards_all_entries() {
     log.save_committed(Some(log_id_at(1, 8))).await.unwrap();
 
     // Simulate a later term whose committed entries have replaced this log's uncommitted entries.
-    log.reset_after(log_id_at(2, 12)).unwrap();
+    log.discard_all_and_resume_after(log_id_at(2, 12)).unwrap();
     assert_eq!(log.last_log_id(), Some(log_id_at(2, 12)));
     let killed = disk.crash_image();
     append(&mut log, vec![entry(2, 13, 10), entry(2, 14, 10)]).await;
