@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 use prost_reflect::{Kind, MessageDescriptor, MethodDescriptor};
 
-use crate::json::pool;
+use crate::json::descriptor_pool;
 use crate::v1::Access;
 
 /// A method's properties, as declared in the `.proto` files.
@@ -25,7 +25,7 @@ pub struct Method {
 }
 
 static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
-    let pool = pool();
+    let pool = descriptor_pool();
     let option = pool.get_extension_by_name("pushrail.v1.access");
     let option = option.expect("the descriptor set should include access.proto");
     let tenant_optional = pool.get_extension_by_name("pushrail.v1.tenant_optional");
@@ -51,7 +51,7 @@ static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
             }),
             is_tenant_optional: options.has_extension(&tenant_optional),
             input: method.input(),
-            tenant: path_to_tenant(&method.input()),
+            tenant: tenant_field_number_path(&method.input()),
         };
         (path, described)
     };
@@ -62,12 +62,12 @@ static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
 });
 
 /// Returns the path of the method whose request message has this name. No two methods share a request message.
-pub(crate) fn path_for_request(name: &str) -> Option<&'static str> {
+pub(crate) fn method_path_for_request_type(name: &str) -> Option<&'static str> {
     let (path, _) = METHODS.iter().find(|(_, method)| method.input.name() == name)?;
     Some(path)
 }
 
-fn path_to_tenant(input: &MessageDescriptor) -> Option<Vec<u32>> {
+fn tenant_field_number_path(input: &MessageDescriptor) -> Option<Vec<u32>> {
     if let Some(field) = input.get_field_by_name("tenant") {
         return Some(vec![field.number()]);
     }
@@ -138,7 +138,10 @@ mod tests {
     #[test]
     fn request_type_identifies_its_method() {
         for (path, method) in METHODS.iter() {
-            assert_eq!(path_for_request(method.input.name()), Some(path.as_str()));
+            assert_eq!(
+                method_path_for_request_type(method.input.name()),
+                Some(path.as_str())
+            );
         }
     }
 

@@ -228,7 +228,7 @@ impl NodeChannel {
         let connect = options.connect.min(options.deadline / 2);
         let endpoint = match scheme {
             "https" => endpoint
-                .tls_config(trust.config(connect * HANDSHAKE_TIMEOUT_FACTOR))
+                .tls_config(trust.to_tls_config(connect * HANDSHAKE_TIMEOUT_FACTOR))
                 .map_err(|error| bad(&format!("cannot configure TLS ({error})")))?,
             _ => endpoint,
         };

@@ -8,12 +8,14 @@ use crate::v1::NewEvent;
 /// Returns the parse error if the event has a JSON content type but its payload is not valid JSON.
 pub fn fault(event: &NewEvent) -> Option<String> {
     let claims_json = event.content_type.is_empty() || is_json(&event.content_type);
-    claims_json.then(|| syntax_error(&event.payload)).flatten()
+    claims_json
+        .then(|| find_json_syntax_error(&event.payload))
+        .flatten()
 }
 
 /// Returns the syntax error in a JSON document, with its position. The message never quotes the document, which may be
 /// private.
-fn syntax_error(payload: &[u8]) -> Option<String> {
+fn find_json_syntax_error(payload: &[u8]) -> Option<String> {
     if payload.starts_with("\u{feff}".as_bytes()) {
         return Some("it begins with a byte-order mark".to_owned());
     }
@@ -37,7 +39,9 @@ pub fn warnings(event: &NewEvent) -> Vec<String> {
     // JSON therefore arrives here with the content type of a form.
     let looks_like_json = matches!(event.payload.trim_ascii_start().first(), Some(b'{' | b'['));
     let is_mislabelled = looks_like_json && event.content_type == "application/x-www-form-urlencoded";
-    let fault = is_mislabelled.then(|| syntax_error(&event.payload)).flatten();
+    let fault = is_mislabelled
+        .then(|| find_json_syntax_error(&event.payload))
+        .flatten();
     let warning = |fault| {
         format!(
             "the payload looks like JSON, but is not valid JSON ({fault}); it is delivered unchanged, with the \

@@ -176,11 +176,12 @@ fn parse_event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
         _ => return Err("exactly one of data, text and base64 is required for the payload".to_owned()),
     };
     fits(payload.len())?;
-    let idempotency_key = parse_identifier("idempotency_key", parts.idempotency_key)?;
+    let idempotency_key = parse_string_or_number("idempotency_key", parts.idempotency_key)?;
     if idempotency_key.as_deref() == Some("") {
         return Err("idempotency_key must not be empty; provide a key or omit the field".to_owned());
     }
-    let tenant = parse_identifier("tenant", parts.tenant)?.or_else(|| defaults.tenant.map(str::to_owned));
+    let tenant =
+        parse_string_or_number("tenant", parts.tenant)?.or_else(|| defaults.tenant.map(str::to_owned));
     Ok(NewEvent {
         tenant: tenant.ok_or("a tenant is required; set it in the event or with --tenant")?,
         event_type: parse_string("type", parts.event_type)?.ok_or("type is required, such as order.paid")?,
@@ -193,7 +194,7 @@ fn parse_event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
             .map(parse_attributes)
             .transpose()?
             .unwrap_or_default(),
-        ordering_key: parse_identifier("ordering_key", parts.ordering_key)?.unwrap_or_default(),
+        ordering_key: parse_string_or_number("ordering_key", parts.ordering_key)?.unwrap_or_default(),
         time: parse_timestamp("time", parts.time)?,
         deliver_at: parse_timestamp("deliver_at", parts.deliver_at)?,
         expires_at: parse_timestamp("expires_at", parts.expires_at)?,
@@ -213,7 +214,7 @@ fn parse_attributes(object: &RawValue) -> Result<BTreeMap<String, String>, Strin
     let attribute = |(name, json): (String, &RawValue)| {
         let value = match json.get() {
             flag @ ("true" | "false") => Some(flag.to_owned()),
-            _ => parse_identifier("", Some(json)).ok().flatten(),
+            _ => parse_string_or_number("", Some(json)).ok().flatten(),
         };
         match value {
             Some(value) => Ok((name, value)),
@@ -228,7 +229,7 @@ fn parse_attributes(object: &RawValue) -> Result<BTreeMap<String, String>, Strin
 }
 
 /// Like [`parse_string`], but also accepts a number, exactly as it is written, because many identifiers are numbers.
-fn parse_identifier(key: &str, json: Option<&RawValue>) -> Result<Option<String>, String> {
+fn parse_string_or_number(key: &str, json: Option<&RawValue>) -> Result<Option<String>, String> {
     let is_number = |text: &&str| text.starts_with(|first: char| first == '-' || first.is_ascii_digit());
     match json.map(RawValue::get).filter(is_number) {
         Some(number) => Ok(Some(number.to_owned())),

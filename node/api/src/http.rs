@@ -12,7 +12,7 @@ use pushrail_model::limits::{QUERY_NAME_PARTS_MAX, QUERY_PARAMETERS_MAX};
 use serde_json::{Map, Value as Json};
 
 use crate::json::read::{self, Unreadable};
-use crate::json::{message_to_json, pool};
+use crate::json::{descriptor_pool, message_to_json};
 
 /// An HTTP endpoint of a method.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ pub enum Found<'a> {
 }
 
 static BINDINGS: LazyLock<Vec<Binding>> = LazyLock::new(|| {
-    let pool = pool();
+    let pool = descriptor_pool();
     let option = pool.get_extension_by_name("google.api.http");
     let option = option.expect("the descriptor set should include annotations.proto");
     let methods = pool
@@ -164,17 +164,17 @@ impl Binding {
         check_query(query)?;
         let mut all = Json::Object(body);
         for (name, text) in query {
-            append_value(
-                json_slot(&mut all, &self.field_name_for_parameter(name))?,
+            append_parameter_value(
+                json_entry_for_parameter(&mut all, &self.field_name_for_parameter(name))?,
                 text.clone(),
             );
         }
         for (name, text) in fields {
-            let slot = json_slot(&mut all, name)?;
+            let slot = json_entry_for_parameter(&mut all, name)?;
             // A field from the path or a header may also be in the body or the query. If both values are equal, keep
             // only one copy of the value.
             if *slot != text {
-                append_value(slot, text);
+                append_parameter_value(slot, text);
             }
         }
         let message = read::message(&self.input(), &all)?;
@@ -252,7 +252,7 @@ fn split_parameter_name(name: &str) -> Result<Vec<&str>, Unreadable> {
 
 /// Returns the JSON value that a parameter name refers to within `all`, and creates it if necessary. `labels[team]` is
 /// the same as `labels.team`.
-fn json_slot<'a>(all: &'a mut Json, name: &str) -> Result<&'a mut Json, Unreadable> {
+fn json_entry_for_parameter<'a>(all: &'a mut Json, name: &str) -> Result<&'a mut Json, Unreadable> {
     let mut slot = all;
     for part in split_parameter_name(name)? {
         if slot.is_null() {
@@ -271,7 +271,7 @@ fn json_slot<'a>(all: &'a mut Json, name: &str) -> Result<&'a mut Json, Unreadab
 
 /// Adds a parameter's value to `slot`. If a parameter is repeated, its values become a JSON array, which is rejected
 /// later unless the field is a list.
-fn append_value(slot: &mut Json, text: String) {
+fn append_parameter_value(slot: &mut Json, text: String) {
     match slot {
         Json::Null => *slot = Json::String(text),
         Json::Array(items) => items.push(Json::String(text)),
@@ -324,7 +324,7 @@ mod tests {
 
     #[test]
     fn every_method_has_unique_valid_endpoint() {
-        let methods = pool()
+        let methods = descriptor_pool()
             .services()
             .flat_map(|service| service.methods().collect::<Vec<_>>())
             .count();

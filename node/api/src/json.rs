@@ -36,7 +36,7 @@ struct ApiDescriptors {
 }
 
 /// Returns the protobuf descriptors of the whole API.
-pub(crate) fn pool() -> &'static DescriptorPool {
+pub(crate) fn descriptor_pool() -> &'static DescriptorPool {
     &DESCRIPTORS.pool
 }
 
@@ -97,7 +97,7 @@ pub(crate) fn message_to_json(message: &DynamicMessage) -> Json {
     if let Some(choice) = sole_oneof(&descriptor) {
         return oneof_to_json(message, &choice);
     }
-    if let Some(list) = sole_list_field(&descriptor) {
+    if let Some(list) = waits_wrapper_list_field(&descriptor) {
         return field_to_json(message, &list);
     }
     let mut object = Map::new();
@@ -111,7 +111,7 @@ pub(crate) fn message_to_json(message: &DynamicMessage) -> Json {
                 object.insert(field.name().to_owned(), field_to_json(message, &field));
             }
         }
-        if let Some(name) = parsed_object_name(&field) {
+        if let Some(name) = parsed_json_field_name(&field) {
             let value = message.get_field(&field);
             let text = value.as_str().map(str::as_bytes);
             let text = text.or_else(|| value.as_bytes().map(|bytes| &bytes[..]));
@@ -124,7 +124,7 @@ pub(crate) fn message_to_json(message: &DynamicMessage) -> Json {
 
 /// Returns the name under which responses repeat this field as a parsed object. Returns `None` unless the field is
 /// marked as a string that contains a JSON object.
-pub(crate) fn parsed_object_name(field: &FieldDescriptor) -> Option<String> {
+pub(crate) fn parsed_json_field_name(field: &FieldDescriptor) -> Option<String> {
     let is_repeated = field.options().has_extension(&DESCRIPTORS.object_option);
     is_repeated.then(|| format!("{}_object", field.name()))
 }
@@ -160,7 +160,7 @@ pub(crate) fn sole_oneof(message: &MessageDescriptor) -> Option<OneofDescriptor>
 
 /// If the message's name ends in `Waits` and its only field is a list, returns that field. In JSON, such a message is
 /// written as the list, without an enclosing object.
-pub(crate) fn sole_list_field(message: &MessageDescriptor) -> Option<FieldDescriptor> {
+pub(crate) fn waits_wrapper_list_field(message: &MessageDescriptor) -> Option<FieldDescriptor> {
     let mut fields = message.fields();
     let first = fields.next()?;
     let is_inside = message.full_name().ends_with("Waits");

@@ -32,16 +32,19 @@ fn build_document() -> Json {
     let mut paths: BTreeMap<String, Map<String, Json>> = BTreeMap::new();
     for binding in bindings() {
         let operation = build_operation(&mut schemas, binding);
-        let methods = paths.entry(public_path(binding)).or_default();
+        let methods = paths.entry(path_with_short_field_names(binding)).or_default();
         methods.insert(binding.method.to_lowercase(), operation);
     }
-    let receipt = schemas.response_ref("pushrail.v1.Receipt");
+    let receipt = schemas.response_schema_ref("pushrail.v1.Receipt");
     for (path, operation) in [
         (
             "/v1/tenants/{tenant}/events",
-            events::raw_payload_operation(&receipt),
+            events::publish_raw_payload_operation(&receipt),
         ),
-        ("/v1/tenants/{tenant}/events:batch", events::batch_operation()),
+        (
+            "/v1/tenants/{tenant}/events:batch",
+            events::publish_batch_operation(),
+        ),
     ] {
         let methods = paths.entry(path.to_owned()).or_default();
         methods.insert("post".to_owned(), operation);
@@ -67,7 +70,7 @@ fn build_document() -> Json {
 }
 
 /// Returns the path with shortened field names, so that `{event.tenant}` becomes `{tenant}`.
-fn public_path(binding: &Binding) -> String {
+fn path_with_short_field_names(binding: &Binding) -> String {
     let mut path = binding.path.clone();
     for field in binding.path_fields() {
         path = path.replace(
@@ -108,7 +111,7 @@ fn build_operation(schemas: &mut SchemaRegistry, binding: &Binding) -> Json {
         "operationId": operation_id(binding),
         "tags": [service],
         "summary": first,
-        "responses": operation_responses(&schemas.message_ref(&binding.descriptor.output(), SchemaDirection::Response)),
+        "responses": operation_responses(&schemas.message_schema_ref(&binding.descriptor.output(), SchemaDirection::Response)),
     });
     if !rest.is_empty() {
         operation["description"] = json!(rest);

@@ -29,18 +29,18 @@ pub fn check_message(descriptor: &MessageDescriptor, message: &[u8]) -> Result<(
     if message.len() <= 2 * ENTRIES_MAX {
         return Ok(());
     }
-    count_fields(descriptor, message, &mut 0)
+    check_field_count_limits(descriptor, message, &mut 0)
 }
 
 /// Adds the message's fields to `total`, including those of nested messages, and checks the limits. The recursion is
 /// bounded because no request message contains itself, which a test checks.
-fn count_fields(
+fn check_field_count_limits(
     descriptor: &MessageDescriptor,
     mut message: &[u8],
     total: &mut usize,
 ) -> Result<(), TooMany> {
     let mut counts: Vec<(u32, usize)> = Vec::new();
-    while let Ok((number, wire_type)) = next_key(&mut message) {
+    while let Ok((number, wire_type)) = read_field_tag(&mut message) {
         *total += 1;
         if *total > FIELDS_MAX {
             return Err(TooMany {
@@ -50,7 +50,7 @@ fn count_fields(
                 ),
             });
         }
-        let Some(value) = take_value(number, wire_type, &mut message) else {
+        let Some(value) = consume_field_value(number, wire_type, &mut message) else {
             break;
         };
         let Some(field) = descriptor.get_field(number) else {
@@ -71,7 +71,7 @@ fn count_fields(
             }
         }
         if let (Kind::Message(inner), false) = (field.kind(), field.is_map()) {
-            count_fields(&inner, value, total).map_err(|error| match index {
+            check_field_count_limits(&inner, value, total).map_err(|error| match index {
                 _ if error.field == "request" => error,
                 Some(index) => error.with_parent_field(&format!("{}[{index}]", field.name())),
                 None => error.with_parent_field(field.name()),
@@ -81,7 +81,7 @@ fn count_fields(
     Ok(())
 }
 
-fn next_key(message: &mut &[u8]) -> Result<(u32, WireType), ()> {
+fn read_field_tag(message: &mut &[u8]) -> Result<(u32, WireType), ()> {
     // Check for the end of the message before calling `decode_key`. At the end, `decode_key` would build an error
     // value, which takes longer than counting all of the message's fields.
     if message.is_empty() {
@@ -92,7 +92,7 @@ fn next_key(message: &mut &[u8]) -> Result<(u32, WireType), ()> {
 }
 
 /// Skips a value, and returns its bytes if it is length-delimited.
-fn take_value<'a>(number: u32, wire_type: WireType, message: &mut &'a [u8]) -> Option<&'a [u8]> {
+fn consume_field_value<'a>(number: u32, wire_type: WireType, message: &mut &'a [u8]) -> Option<&'a [u8]> {
     if wire_type != WireType::LengthDelimited {
         skip_field(wire_type, number, message, DecodeContext::default()).ok()?;
         return Some(&[]);
@@ -129,7 +129,7 @@ mod tests {
     use prost::Message as _;
 
     use super::*;
-    use crate::json::{descriptor, pool};
+    use crate::json::{descriptor, descriptor_pool};
     use crate::v1::{NewEvent, PublishBatchRequest};
 
     fn check_batch(events: &[usize]) -> Result<(), String> {
@@ -176,7 +176,7 @@ mod tests {
             }
         }
 
-        for service in pool().services() {
+        for service in descriptor_pool().services() {
             service
                 .methods()
                 .for_each(|method| assert_bounded_depth(&method.input(), 0));

@@ -6,7 +6,7 @@ use pushrail_api::v1::{Attempt, AttemptOutcome, Cause, ListAttemptsRequest};
 use serde_json::Value;
 
 use crate::connection_args::{
-    ConnectionArgs, ConsistencyFlag, PagingFlags, TenantFlag, parse_text, range_parser,
+    ConnectionArgs, ConsistencyFlag, PagingFlags, TenantFlag, parse_non_empty, range_parser,
 };
 use crate::error::CliError;
 use crate::filter_args::{self, FilterArgs};
@@ -60,10 +60,10 @@ struct AttemptFilters {
     #[command(flatten)]
     tenant: TenantFlag,
     /// Only attempts for this event
-    #[arg(long, value_parser = parse_text)]
+    #[arg(long, value_parser = parse_non_empty)]
     event: Option<String>,
     /// Only attempts to this destination
-    #[arg(long, value_parser = parse_text)]
+    #[arg(long, value_parser = parse_non_empty)]
     destination: Option<String>,
     /// Only attempts with this outcome
     #[arg(long, value_parser = filter_args::outcome())]
@@ -144,7 +144,7 @@ impl Resource for Attempt {
 
     fn table_row(&self, times: &TimeFormatter) -> Vec<String> {
         vec![
-            times.format_short(self.started),
+            times.format_without_offset(self.started),
             brief_outcome(self),
             self.destination.clone(),
             self.event.clone(),
@@ -195,7 +195,10 @@ fn brief_outcome(attempt: &Attempt) -> String {
     match (&attempt.failure, attempt.status) {
         (None, _) => "delivered".to_owned(),
         (Some(_), Some(status)) => format!("failed {status}"),
-        (Some(failure), None) => format!("failed {}", format::humanize(&format::cause(failure.cause))),
+        (Some(failure), None) => format!(
+            "failed {}",
+            format::humanize_enum_name(&format::cause(failure.cause))
+        ),
     }
 }
 
@@ -206,7 +209,7 @@ pub(crate) fn describe_outcome(attempt: &Attempt) -> String {
         Some(failure) => format!(
             "{} ({})",
             format::class(failure.class),
-            format::humanize(&format::cause(failure.cause))
+            format::humanize_enum_name(&format::cause(failure.cause))
         ),
     }
 }

@@ -132,15 +132,15 @@ pub(crate) async fn run(session: &mut Session, options: BenchOptions) -> Result<
     if options.json {
         session.format = OutputFormat::Json;
     }
-    let mut terminated = signal(SignalKind::terminate()).map_err(to_cli_error("listen for signals"))?;
+    let mut terminated = signal(SignalKind::terminate()).map_err(cli_error_mapper("listen for signals"))?;
     tokio::select! {
-        report = measure_all(session, &options) => session.show(&report?.to_output()),
+        report = measure_all_modes(session, &options) => session.print_output(&report?.to_output()),
         // Dropping the benchmark's future stops the nodes that it started.
-        _ = terminated.recv() => Err(session.with_pending(CliError::interrupted())),
+        _ = terminated.recv() => Err(session.add_pending_request_note(CliError::interrupted())),
     }
 }
 
-async fn measure_all(session: &Session, options: &BenchOptions) -> Result<BenchReport, CliError> {
+async fn measure_all_modes(session: &Session, options: &BenchOptions) -> Result<BenchReport, CliError> {
     let machine = machine::measure_baseline(options).await?;
     let modes = if options.modes.is_empty() {
         BenchMode::value_variants()
@@ -159,13 +159,13 @@ async fn measure_all(session: &Session, options: &BenchOptions) -> Result<BenchR
                 measure_mode(&nodes.client, Some(&nodes), &tenants, &receiver, mode, options).await?
             }
             None => {
-                session.set_pending(Some(PendingRequest::Tenant(tenants.name.clone())));
+                session.set_pending_request(Some(PendingRequest::Tenant(tenants.name.clone())));
                 let result = measure_mode(&session.client, None, &tenants, &receiver, mode, options).await;
                 let removed = tenants.remove(&session.client).await;
                 result.and_then(|measured| removed.map(|()| measured))?
             }
         });
-        session.set_pending(None);
+        session.set_pending_request(None);
     }
     Ok(BenchReport {
         nodes: options.nodes,
@@ -195,6 +195,6 @@ async fn measure_mode(
 }
 
 /// Returns a function that converts a local error to a `CliError`. `action` describes the step that failed.
-fn to_cli_error<E: std::fmt::Display>(action: impl Into<String>) -> impl FnOnce(E) -> CliError {
+fn cli_error_mapper<E: std::fmt::Display>(action: impl Into<String>) -> impl FnOnce(E) -> CliError {
     move |error| CliError::new(action, error.to_string())
 }

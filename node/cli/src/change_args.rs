@@ -27,7 +27,7 @@ pub(crate) struct ConfirmFlag {
 
 impl ConfirmFlag {
     /// Fails unless `--yes` was given.
-    pub(crate) fn require(self, action: &str) -> Result<(), CliError> {
+    pub(crate) fn require_yes(self, action: &str) -> Result<(), CliError> {
         if self.yes {
             return Ok(());
         }
@@ -39,7 +39,7 @@ impl ConfirmFlag {
 }
 
 /// Returns the consistency level that reads the latest state. Commands use it to read an object before changing it.
-pub(crate) fn linearizable() -> Option<Consistency> {
+pub(crate) fn linearizable_consistency() -> Option<Consistency> {
     let level = consistency::Level::Linearizable(consistency::Linearizable {});
     Some(Consistency { level: Some(level) })
 }
@@ -56,7 +56,7 @@ pub(crate) fn print_removed_with_message(
     id: &str,
     token: &str,
 ) -> Result<(), CliError> {
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text,
         json: json!({ "removed": id, "token": token, "token_index": token_log_index(token) }),
         names: vec![id.to_owned()],

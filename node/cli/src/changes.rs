@@ -5,7 +5,9 @@ use pushrail_api::json::of;
 use pushrail_api::v1::{Change, FieldChange, ListChangesRequest};
 use serde_json::Value;
 
-use crate::connection_args::{ConnectionArgs, ConsistencyFlag, PagingFlags, parse_text, parse_trimmed};
+use crate::connection_args::{
+    ConnectionArgs, ConsistencyFlag, PagingFlags, parse_id_or_address, parse_non_empty,
+};
 use crate::error::CliError;
 use crate::filter_args::TimeRangeFlags;
 use crate::format;
@@ -52,16 +54,16 @@ pub(crate) enum ChangesCommand {
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
     /// Only changes in this tenant
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_id_or_address)]
     tenant: Option<String>,
     /// Only changes to destinations with this ID
-    #[arg(long, value_parser = parse_text)]
+    #[arg(long, value_parser = parse_non_empty)]
     destination: Option<String>,
     /// Only changes to routes with this ID
-    #[arg(long, conflicts_with = "destination", value_parser = parse_text)]
+    #[arg(long, conflicts_with = "destination", value_parser = parse_non_empty)]
     route: Option<String>,
     /// Only changes made by this caller, as shown in the BY column
-    #[arg(long = "by", value_name = "NAME", allow_hyphen_values = true, value_parser = FreeTextParser(parse_text))]
+    #[arg(long = "by", value_name = "NAME", allow_hyphen_values = true, value_parser = FreeTextParser(parse_non_empty))]
     by: Option<String>,
     #[command(flatten)]
     period: TimeRangeFlags,
@@ -124,7 +126,7 @@ impl Resource for Change {
                 ),
                 node => format!("node {node}"),
             }),
-            format::humanize(&format::change(self.fact)),
+            format::humanize_enum_name(&format::change(self.fact)),
             format_changed_fields(self),
         ]
     }
@@ -147,7 +149,7 @@ fn format_changed_fields(change: &Change) -> String {
     parts.extend(change.fields.iter().map(format_field_change));
     if change.deliveries_touched > 0 {
         let touched = usize::try_from(change.deliveries_touched).unwrap_or(usize::MAX);
-        parts.push(format::pluralize(touched, "delivery", "deliveries"));
+        parts.push(format::count_with_noun(touched, "delivery", "deliveries"));
     }
     parts.join(", ")
 }

@@ -15,7 +15,7 @@ use crate::cluster::fetch::{fetch_status, is_uninitialized};
 use crate::doctor::health;
 use crate::doctor::report::DoctorReport;
 use crate::error::CliError;
-use crate::resource::{StateInfo, token_log_index};
+use crate::resource::{StateFreshness, token_log_index};
 use crate::session::{CommandOutput, ErrorContext as _, Session};
 use crate::table::{format_pairs, format_table};
 use crate::{format, json as to_json, times};
@@ -99,7 +99,7 @@ pub async fn run(session: &mut Session, command: ClusterCommand) -> Result<(), C
             let count = members.len();
             let response = session.client.init_cluster(InitClusterRequest { members }).await;
             let response = response.with_action(|| format!("initialize a {count}-node cluster"))?;
-            session.show(&CommandOutput {
+            session.print_output(&CommandOutput {
                 text: format_pairs(&[
                     ("cluster", response.cluster.clone()),
                     ("members", count.to_string()),
@@ -111,7 +111,7 @@ pub async fn run(session: &mut Session, command: ClusterCommand) -> Result<(), C
         ClusterCommand::Status => {
             let status = fetch_status(&session.client).await;
             let status = status.with_action(|| "get the cluster status".to_owned())?;
-            session.show(&CommandOutput {
+            session.print_output(&CommandOutput {
                 text: format_status(&status),
                 json: to_json::from_cluster_status(&status),
                 names: status
@@ -120,13 +120,13 @@ pub async fn run(session: &mut Session, command: ClusterCommand) -> Result<(), C
                     .map(|member| member.node_id().to_string())
                     .collect(),
             })?;
-            session.note_state_info(&StateInfo::new(&status.applied, status.age));
+            session.print_state_freshness(&StateFreshness::new(&status.applied, status.age));
             Ok(())
         }
-        ClusterCommand::Add(args) => members::add(session, args).await,
-        ClusterCommand::Remove(remove) => members::remove(session, remove).await,
-        ClusterCommand::Replace(replace) => members::replace(session, replace).await,
-        ClusterCommand::Update(args) => members::update(session, args).await,
+        ClusterCommand::Add(args) => members::add_member(session, args).await,
+        ClusterCommand::Remove(remove) => members::remove_member(session, remove).await,
+        ClusterCommand::Replace(replace) => members::replace_member(session, replace).await,
+        ClusterCommand::Update(args) => members::update_member(session, args).await,
         ClusterCommand::Resume(args) => resume::run(session, args).await,
         ClusterCommand::Verify(args) => verify::run(session, args).await,
         ClusterCommand::RaiseFormat => raise_format::run(session).await,
@@ -157,7 +157,11 @@ fn format_status(status: &ClusterStatusResponse) -> String {
         ("answered by", format!("node {}", status.answering_node)),
         (
             "its log",
-            format!("{} entries, {}", status.log_entries, format::bytes(log_bytes)),
+            format!(
+                "{} entries, {}",
+                status.log_entries,
+                format::format_bytes(log_bytes)
+            ),
         ),
         (
             "snapshot",
@@ -221,7 +225,7 @@ fn format_members(status: &ClusterStatusResponse) -> String {
         };
         let live = match (member.copying, member.live) {
             _ if member.withdrawn().is_some() => "withdrawn".to_owned(),
-            (Some(copying), _) => format_copy_progress(copying),
+            (Some(copying), _) => format_snapshot_progress(copying),
             (None, Some(true)) if member.drained => "drained".to_owned(),
             (None, Some(true)) => "live".to_owned(),
             (None, Some(false)) => "silent".to_owned(),
@@ -252,7 +256,7 @@ fn format_members(status: &ClusterStatusResponse) -> String {
             addresses.http,
             member
                 .disk_free_bytes
-                .map_or_else(|| "-".to_owned(), format::disk_bytes),
+                .map_or_else(|| "-".to_owned(), format::format_disk_bytes),
             known_text(&member.version),
             known_text(&member.commit),
             member
@@ -288,7 +292,7 @@ fn format_members(status: &ClusterStatusResponse) -> String {
 }
 
 /// Returns the progress of a member that is receiving a copy of the state.
-fn format_copy_progress(copying: Copying) -> String {
+fn format_snapshot_progress(copying: Copying) -> String {
     let percent = copying.sent_bytes.saturating_mul(100) / copying.total_bytes.max(1);
     format!("copying {}%", percent.min(100))
 }

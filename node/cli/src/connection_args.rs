@@ -38,7 +38,7 @@ pub struct ConnectionArgs {
         value_name = "ADDRESS",
         env = "PUSHRAIL_SERVER",
         value_delimiter = ',',
-        value_parser = parse_trimmed,
+        value_parser = parse_id_or_address,
         default_value = "127.0.0.1:7400",
         help_heading = CONNECTION
     )]
@@ -49,7 +49,7 @@ pub struct ConnectionArgs {
         global = true,
         value_name = "PATH",
         env = "PUSHRAIL_CA_FILE",
-        value_parser = parse_trimmed,
+        value_parser = parse_id_or_address,
         help_heading = CONNECTION
     )]
     pub(crate) ca_file: Option<String>,
@@ -97,7 +97,7 @@ pub struct ConnectionArgs {
 impl ConnectionArgs {
     /// Returns the flags for a command that contacts no node. Such a command must work after a disaster, when the files
     /// that the environment names may be gone.
-    pub fn into_offline(self) -> Self {
+    pub fn for_offline_command(self) -> Self {
         Self {
             api_key_file: None,
             ca_file: None,
@@ -135,7 +135,7 @@ impl ConnectionArgs {
 #[derive(Clone, Debug, Args)]
 pub(crate) struct TenantFlag {
     /// ID of the tenant
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_id_or_address)]
     pub(crate) tenant: String,
 }
 
@@ -144,7 +144,7 @@ pub(crate) struct TenantFlag {
 pub(crate) struct RequestIdFlag {
     /// Idempotency key for this command. Repeating the command with the same ID within 24 hours has no further effect.
     /// By default, an ID is generated, and it is printed if you may need to retry
-    #[arg(long, value_name = "ID", allow_hyphen_values = true, value_parser = FreeTextParser(parse_text))]
+    #[arg(long, value_name = "ID", allow_hyphen_values = true, value_parser = FreeTextParser(parse_non_empty))]
     pub(crate) request_id: Option<String>,
 }
 
@@ -162,7 +162,7 @@ impl ConsistencyFlag {
     /// is useless if the read was already linearizable, so it is replaced in that case.
     pub(crate) fn adjust_not_found_hint(&self, error: CliError) -> CliError {
         let linearizable = matches!(self.consistency.level, Some(consistency::Level::Linearizable(_)));
-        match error.help() {
+        match error.hint() {
             Some(ErrorHint::Command(command)) if linearizable && command.contains("linearizable") => error
                 .with_advice(
                     "check the ID and the tenant; the item may also have been deleted after its retention \
@@ -207,7 +207,7 @@ impl PagingFlags {
 }
 
 /// Parses a string. Rejects an empty one, which usually comes from an unset shell variable.
-pub(crate) fn parse_text(text: &str) -> Result<String, String> {
+pub(crate) fn parse_non_empty(text: &str) -> Result<String, String> {
     if text.trim().is_empty() {
         return Err("the value must not be empty".to_owned());
     }
@@ -216,9 +216,9 @@ pub(crate) fn parse_text(text: &str) -> Result<String, String> {
 
 /// Parses an id or an address, and trims whitespace. Rejects a value with quotes. These usually come from an
 /// environment file, because some tools that load such files do not strip the quotes.
-pub(crate) fn parse_trimmed(input: &str) -> Result<String, String> {
-    let input = parse_text(input.trim())?;
-    match shell_syntax::find_problem(&input) {
+pub(crate) fn parse_id_or_address(input: &str) -> Result<String, String> {
+    let input = parse_non_empty(input.trim())?;
+    match shell_syntax::describe_stray_shell_syntax(&input) {
         Some(reason) => Err(reason.to_owned()),
         None => Ok(input),
     }
@@ -227,7 +227,7 @@ pub(crate) fn parse_trimmed(input: &str) -> Result<String, String> {
 fn parse_actor(input: &str) -> Result<String, String> {
     match shell_syntax::check_enclosing_quotes(input) {
         Some(reason) => Err(reason.to_owned()),
-        None => parse_text(input),
+        None => parse_non_empty(input),
     }
 }
 
@@ -267,10 +267,10 @@ mod tests {
                 "expected a whole number from 1 to 256"
             );
         }
-        assert_eq!(parse_text("acme"), Ok("acme".to_owned()));
-        assert!(parse_text("").is_err() && parse_text(" ").is_err());
-        assert_eq!(parse_trimmed(" acme\r"), Ok("acme".to_owned()));
-        assert!(parse_trimmed("\"acme\"").is_err() && parse_trimmed("").is_err());
+        assert_eq!(parse_non_empty("acme"), Ok("acme".to_owned()));
+        assert!(parse_non_empty("").is_err() && parse_non_empty(" ").is_err());
+        assert_eq!(parse_id_or_address(" acme\r"), Ok("acme".to_owned()));
+        assert!(parse_id_or_address("\"acme\"").is_err() && parse_id_or_address("").is_err());
         assert_eq!(
             parse_actor("Bob \"the Builder\""),
             Ok("Bob \"the Builder\"".to_owned())

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::dlq::outcome;
 use crate::error::CliError;
-use crate::resource::StateInfo;
+use crate::resource::StateFreshness;
 use crate::session::{CommandOutput, ErrorContext as _, Session};
 use crate::times::{self, TimeFormatter};
 
@@ -19,7 +19,7 @@ use crate::times::{self, TimeFormatter};
 const BARS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
 /// Counts and prints the deliveries that a replay of a time range would send. `rate_limit` is the replay's rate limit.
-pub(crate) async fn count_deliveries(
+pub(crate) async fn print_range_replay_counts(
     session: &Session,
     request: CountReplayRequest,
     rate_limit: u32,
@@ -35,7 +35,7 @@ pub(crate) async fn count_deliveries(
         counted = merge_counts(counted, response);
         if counted.next_page_token.is_empty() {
             print_counts(session, &counted, "accepted", rate_limit)?;
-            if sum(&counted.parts, |part| part.to_replay) == 0 {
+            if sum_replay_counts(&counted.parts, |part| part.to_replay) == 0 {
                 outcome::explain_empty_replay(session, &request).await;
             }
             return Ok(());
@@ -44,7 +44,7 @@ pub(crate) async fn count_deliveries(
 }
 
 /// Counts and prints the dead letters that a replay would send. A `rate_limit` of 0 means no limit.
-pub(crate) async fn count_dead_letters(
+pub(crate) async fn print_dead_letter_counts(
     session: &Session,
     request: CountDeadLettersRequest,
     rate_limit: u32,
@@ -89,11 +89,11 @@ fn print_counts(
     noun: &str,
     rate_limit: u32,
 ) -> Result<(), CliError> {
-    let to_replay = sum(&counted.parts, |part| part.to_replay);
-    let state_info = StateInfo::new(&counted.applied, counted.age);
-    session.show(&CommandOutput {
+    let to_replay = sum_replay_counts(&counted.parts, |part| part.to_replay);
+    let state_info = StateFreshness::new(&counted.applied, counted.age);
+    session.print_output(&CommandOutput {
         text: render_counts(counted, noun, rate_limit, &session.times),
-        json: state_info.wrap_json(
+        json: state_info.wrap_in_json_object(
             "count",
             json!({
                 "to_replay": to_replay,
@@ -103,7 +103,7 @@ fn print_counts(
         ),
         names: vec![to_replay.to_string()],
     })?;
-    session.note_state_info(&state_info);
+    session.print_state_freshness(&state_info);
     Ok(())
 }
 
@@ -120,7 +120,7 @@ fn merge_counts(totals: CountReplayResponse, mut next: CountReplayResponse) -> C
     next
 }
 
-fn sum(parts: &[ReplayPart], count: impl Fn(&ReplayPart) -> u64) -> u64 {
+fn sum_replay_counts(parts: &[ReplayPart], count: impl Fn(&ReplayPart) -> u64) -> u64 {
     parts.iter().map(count).sum()
 }
 
@@ -138,11 +138,11 @@ fn render_counts(
         ("waiting", |part| part.scheduled),
         ("discarded", |part| part.discarded),
     ];
-    let to_replay = sum(&counted.parts, |part| part.to_replay);
+    let to_replay = sum_replay_counts(&counted.parts, |part| part.to_replay);
     let since = counted.parts.first().and_then(|part| part.start);
     let mut text = String::new();
     for (name, count) in rows {
-        let total = sum(&counted.parts, count);
+        let total = sum_replay_counts(&counted.parts, count);
         if total > 0 {
             let bars = draw_histogram(&counted.parts.iter().map(count).collect::<Vec<_>>());
             text.push_str(&format!("{name:9}  {bars}  {total}\n"));

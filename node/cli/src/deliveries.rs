@@ -10,7 +10,7 @@ use pushrail_api::json::of;
 use pushrail_api::v1::{Delivery, DeliveryState, ListDeliveriesRequest};
 use serde_json::Value;
 
-use crate::connection_args::{ConnectionArgs, ConsistencyFlag, PagingFlags, TenantFlag, parse_text};
+use crate::connection_args::{ConnectionArgs, ConsistencyFlag, PagingFlags, TenantFlag, parse_non_empty};
 use crate::error::CliError;
 use crate::filter_args::{self, FilterArgs};
 use crate::format;
@@ -73,7 +73,7 @@ pub(crate) struct ListArgs {
     #[command(flatten)]
     tenant: TenantFlag,
     /// Only deliveries to this destination
-    #[arg(long, value_parser = parse_text)]
+    #[arg(long, value_parser = parse_non_empty)]
     destination: Option<String>,
     /// Only deliveries in this state
     #[arg(long, value_parser = filter_args::state())]
@@ -149,7 +149,7 @@ impl Resource for Delivery {
             if self.excluded {
                 "excluded".to_owned()
             } else {
-                format::humanize(&format::delivery_state(self.state))
+                format::humanize_enum_name(&format::delivery_state(self.state))
             },
             times.format_time(self.due.or(self.ended)),
             self.run.to_string(),

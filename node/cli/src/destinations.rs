@@ -8,7 +8,7 @@ use pushrail_api::v1::{
 };
 
 use crate::change_args::{ConfirmFlag, VersionFlag, print_removed};
-use crate::connection_args::{ConnectionArgs, ConsistencyFlag, RequestIdFlag, TenantFlag, parse_text};
+use crate::connection_args::{ConnectionArgs, ConsistencyFlag, RequestIdFlag, TenantFlag, parse_non_empty};
 use crate::error::CliError;
 use crate::preview;
 use crate::session::{ErrorContext as _, Session};
@@ -22,7 +22,7 @@ mod send_test;
 pub(crate) mod setting_args;
 mod show;
 
-pub(crate) use show::describe_target;
+pub(crate) use show::format_url_or_settings;
 
 const CREATE_EXAMPLES: &str = "\
 Examples:
@@ -70,7 +70,7 @@ pub(crate) enum DestinationsCommand {
         #[arg(long)]
         rules: bool,
         /// ID of the destination
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         destination: String,
         #[command(flatten)]
         tenant: TenantFlag,
@@ -89,7 +89,7 @@ pub(crate) enum DestinationsCommand {
     /// Delete a destination and its routes, and cancel its deliveries. Once this returns, no new attempt starts
     Delete {
         /// ID of the destination
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         destination: String,
         #[command(flatten)]
         tenant: TenantFlag,
@@ -103,7 +103,7 @@ pub(crate) enum DestinationsCommand {
     /// Pause a destination and queue its deliveries. Once this returns, no new attempt starts
     Pause {
         /// ID of the destination
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         destination: String,
         #[command(flatten)]
         tenant: TenantFlag,
@@ -113,7 +113,7 @@ pub(crate) enum DestinationsCommand {
     /// Resume a paused or disabled destination
     Resume {
         /// ID of the destination
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         destination: String,
         #[command(flatten)]
         tenant: TenantFlag,
@@ -131,7 +131,7 @@ pub(crate) async fn run(session: &mut Session, command: DestinationsCommand) -> 
     let client = &session.client;
     match command {
         DestinationsCommand::Create(create) if create.test_only => {
-            send_test::test_draft(session, &create).await
+            send_test::test_unsaved_destination(session, &create).await
         }
         DestinationsCommand::Create(create) => create_destination(session, &create).await,
         DestinationsCommand::Get {
@@ -152,7 +152,7 @@ pub(crate) async fn run(session: &mut Session, command: DestinationsCommand) -> 
         DestinationsCommand::Preview(args) => preview::preview_transform(session, args).await,
         DestinationsCommand::List(list) => field_args::list(session, list).await,
         DestinationsCommand::Update(update) => change::update(session, *update).await,
-        DestinationsCommand::Rotate(rotate) => change::rotate(session, rotate).await,
+        DestinationsCommand::Rotate(rotate) => change::rotate_credential(session, rotate).await,
         DestinationsCommand::Delete {
             destination,
             tenant,
@@ -161,7 +161,7 @@ pub(crate) async fn run(session: &mut Session, command: DestinationsCommand) -> 
             request,
         } => {
             let action = format!("delete destination {destination}");
-            confirm.require(&action)?;
+            confirm.require_yes(&action)?;
             let delete = |request_id| {
                 client.delete_destination(DeleteDestinationRequest {
                     tenant: tenant.tenant,
@@ -170,7 +170,7 @@ pub(crate) async fn run(session: &mut Session, command: DestinationsCommand) -> 
                     request_id,
                 })
             };
-            let response = session.send_change(|| action, &request, delete).await?;
+            let response = session.send_write_request(|| action, &request, delete).await?;
             print_removed(session, "destination", &destination, &response.token)
         }
         DestinationsCommand::Pause {
@@ -186,7 +186,7 @@ pub(crate) async fn run(session: &mut Session, command: DestinationsCommand) -> 
                     request_id,
                 })
             };
-            session.show_change(session.send_change(action, &request, pause).await?)
+            session.show_write_result(session.send_write_request(action, &request, pause).await?)
         }
         DestinationsCommand::Resume {
             destination,
@@ -201,7 +201,7 @@ pub(crate) async fn run(session: &mut Session, command: DestinationsCommand) -> 
                     request_id,
                 })
             };
-            session.show_change(session.send_change(action, &request, resume).await?)
+            session.show_write_result(session.send_write_request(action, &request, resume).await?)
         }
         DestinationsCommand::Test(args) => send_test::run(session, args).await,
     }
@@ -226,8 +226,8 @@ async fn create_destination(session: &Session, create: &create::CreateArgs) -> R
             ..request
         })
     };
-    let response = session.send_change(action, &create.request, send).await;
-    let response = response.map_err(|error| error.with_destination_kind(&create.kind))?;
+    let response = session.send_write_request(action, &create.request, send).await;
+    let response = response.map_err(|error| error.with_kind_in_suggested_command(&create.kind))?;
     let credential = response.credential.clone();
     let route = response.route.clone();
     if is_subscribed && route.is_none() {

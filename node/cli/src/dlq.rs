@@ -17,12 +17,12 @@ use serde_json::{Value, json};
 
 use crate::change_args::ConfirmFlag;
 use crate::connection_args::{
-    ConnectionArgs, ConsistencyFlag, PagingFlags, RequestIdFlag, TenantFlag, parse_text, range_parser,
+    ConnectionArgs, ConsistencyFlag, PagingFlags, RequestIdFlag, TenantFlag, parse_non_empty, range_parser,
 };
 use crate::error::CliError;
 use crate::filter_args::{self, FilterArgs};
 use crate::replay_args::RerunFlags;
-use crate::resource::{Resource, StateInfo};
+use crate::resource::{Resource, StateFreshness};
 use crate::session::{CommandOutput, ErrorContext as _, Session};
 use crate::times::TimeFormatter;
 use crate::{count, explain, format, json as to_json};
@@ -58,7 +58,7 @@ pub(crate) enum DlqCommand {
     /// Show a dead letter with all its attempts
     Show {
         /// ID of the delivery (dlv_…)
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         delivery: String,
         #[command(flatten)]
         tenant: TenantFlag,
@@ -95,7 +95,7 @@ pub(crate) struct ListArgs {
     #[command(flatten)]
     tenant: TenantFlag,
     /// Only dead letters of this destination
-    #[arg(long, value_parser = parse_text)]
+    #[arg(long, value_parser = parse_non_empty)]
     destination: Option<String>,
     /// Count dead letters by cause instead of listing them
     #[arg(long, conflicts_with_all = ["cause", "status", "event_type", "since", "until", "oldest_first"])]
@@ -124,13 +124,13 @@ pub(crate) struct DeadLetterSelection {
     tenant: TenantFlag,
     /// Delivery IDs (dlv_…), or - to read them from stdin, one per line. `dlq list --all -o name` prints IDs in this
     /// form
-    #[arg(value_name = "DELIVERY", value_parser = parse_text)]
+    #[arg(value_name = "DELIVERY", value_parser = parse_non_empty)]
     deliveries: Vec<String>,
     /// Process all of a destination's current dead letters in a background job
     #[arg(long, requires = "destination")]
     all: bool,
     /// ID of the destination. Requires --all
-    #[arg(long, value_parser = parse_text, requires = "all", conflicts_with = "deliveries")]
+    #[arg(long, value_parser = parse_non_empty, requires = "all", conflicts_with = "deliveries")]
     destination: Option<String>,
     /// Only dead letters whose last attempt failed with this cause. `bystander` means that another event in the batch
     /// failed, `duplicate` that the receiver already had the event, and `missing` that the URL, table or queue does not
@@ -184,7 +184,7 @@ pub(crate) async fn run(session: &mut Session, command: DlqCommand) -> Result<()
                 cause: i32::from(selection.cause.unwrap_or_default()),
                 ..CountDeadLettersRequest::default()
             };
-            count::count_dead_letters(session, request, selection.rate_limit.unwrap_or_default()).await
+            count::print_dead_letter_counts(session, request, selection.rate_limit.unwrap_or_default()).await
         }
         DlqCommand::Replay { selection, rerun, .. } if selection.all => {
             rerun.check_supported(session, &selection.tenant.tenant).await?;
@@ -202,7 +202,7 @@ pub(crate) async fn run(session: &mut Session, command: DlqCommand) -> Result<()
             .await
         }
         DlqCommand::Discard { selection, confirm } => {
-            confirm.require("discard dead letters")?;
+            confirm.require_yes("discard dead letters")?;
             if selection.all {
                 return start_job(
                     session,
@@ -287,7 +287,7 @@ async fn start_job(
 }
 
 fn print_dead_letter(session: &Session, response: &GetDeadLetterResponse) -> Result<(), CliError> {
-    let state_info = StateInfo::new(&response.applied, response.age);
+    let state_info = StateFreshness::new(&response.applied, response.age);
     let letter = response.dead_letter.clone().unwrap_or_default();
     let event = response.event.clone().unwrap_or_default();
     let size = usize::try_from(response.payload_bytes).unwrap_or_default();
@@ -296,12 +296,12 @@ fn print_dead_letter(session: &Session, response: &GetDeadLetterResponse) -> Res
         event.event,
         event.event_type,
         event.content_type,
-        format::bytes(size)
+        format::format_bytes(size)
     );
     text.push_str(&format!(
         "died       {}: {}\n",
         session.times.format_with_relative(letter.died),
-        format::describe_death(letter.reason)
+        format::describe_dead_letter_reason(letter.reason)
     ));
     text.push_str(&format!(
         "kept until {}\n\n",
@@ -317,12 +317,12 @@ fn print_dead_letter(session: &Session, response: &GetDeadLetterResponse) -> Res
         "story": response.story.as_ref().map(to_json::from_explained_delivery),
         "kept_until": to_json::from_timestamp(response.kept_until),
     });
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text,
-        json: state_info.wrap_json("dead_letter", value),
+        json: state_info.wrap_in_json_object("dead_letter", value),
         names: vec![letter.delivery],
     })?;
-    session.note_state_info(&state_info);
+    session.print_state_freshness(&state_info);
     Ok(())
 }
 
@@ -338,7 +338,7 @@ impl Resource for DeadLetterCause {
     fn table_row(&self, _: &TimeFormatter) -> Vec<String> {
         vec![
             self.destination.clone(),
-            format::humanize(&format::cause(self.cause)),
+            format::humanize_enum_name(&format::cause(self.cause)),
             self.dead.to_string(),
         ]
     }
@@ -374,8 +374,8 @@ impl Resource for DeadLetter {
             self.destination.clone(),
             self.event_type.clone(),
             times.format_time(self.died),
-            format::humanize(&format::death(self.reason)),
-            format::humanize(&format::cause(self.cause)),
+            format::humanize_enum_name(&format::death(self.reason)),
+            format::humanize_enum_name(&format::cause(self.cause)),
             self.status
                 .map_or_else(|| "-".to_owned(), |status| status.to_string()),
             self.attempts_made.to_string(),

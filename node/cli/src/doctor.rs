@@ -13,13 +13,13 @@ use crate::format;
 use crate::session::Session;
 
 /// Prints a report, and fails if it contains an error.
-pub fn print_and_check(session: &Session, report: &DoctorReport) -> Result<(), CliError> {
-    session.show(&report.to_output())?;
+pub fn print_report_and_fail_on_error(session: &Session, report: &DoctorReport) -> Result<(), CliError> {
+    session.print_output(&report.to_output())?;
     match report.error_count() {
         0 => Ok(()),
         errors => Err(CliError::new(
             "pass the health check",
-            format!("found {}", format::pluralize(errors, "error", "errors")),
+            format!("found {}", format::count_with_noun(errors, "error", "errors")),
         )),
     }
 }

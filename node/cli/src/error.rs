@@ -72,7 +72,7 @@ impl CliError {
 
     /// Creates an error for invalid arguments or input, with the usage exit code.
     pub fn usage(action: impl Into<String>, message: impl Into<String>) -> Self {
-        Self::new(action, message).with_exit(ExitKind::Usage)
+        Self::new(action, message).with_exit_kind(ExitKind::Usage)
     }
 
     /// Creates a usage error from a message with several lines, such as a parse error in a local file. The message
@@ -85,7 +85,7 @@ impl CliError {
 
     /// Creates the error for a command that was interrupted by Ctrl-C.
     pub(crate) fn interrupted() -> Self {
-        Self::new("finish the command", "interrupted").with_exit(ExitKind::Interrupted)
+        Self::new("finish the command", "interrupted").with_exit_kind(ExitKind::Interrupted)
     }
 
     /// Converts an error of the client.
@@ -102,31 +102,31 @@ impl CliError {
             }
             ClientError::TooLarge { .. } => Self::usage(action, error.to_string()),
             ClientError::Unreachable { tried: tries } => Self::new(action, "no node can be reached")
-                .with_exit(ExitKind::Unavailable)
-                .with_help(ErrorHint::for_unreachable(tries)),
+                .with_exit_kind(ExitKind::Unavailable)
+                .with_hint(ErrorHint::for_unreachable(tries)),
             ClientError::Unanswered { lost, .. } => match lost {
                 Lost::Connection => {
-                    Self::new(action, "no response was received").with_exit(ExitKind::Unavailable)
+                    Self::new(action, "no response was received").with_exit_kind(ExitKind::Unavailable)
                 }
-                Lost::Time => Self::new(action, "the request timed out").with_exit(ExitKind::TimedOut),
+                Lost::Time => Self::new(action, "the request timed out").with_exit_kind(ExitKind::TimedOut),
             },
             ClientError::Refused { status, .. } => Self::from_status(action, status),
         };
         if matches!(error, ClientError::Unreachable { .. }) {
-            this.notes.extend(summarize_tries(error.tried()));
+            this.notes.extend(summarize_failed_tries(error.tried()));
             return this;
         }
-        this.add_acceptance_note(error.accepted());
+        this.note_whether_write_was_accepted(error.accepted());
         // List the other failed tries, except those whose error is the same as the main message.
         let others: Vec<&Try> = error
             .tried()
             .iter()
             .filter(|item| item.why != this.message)
             .collect();
-        this.notes.extend(summarize_tries(others));
+        this.notes.extend(summarize_failed_tries(others));
         if let ClientError::Refused { address, status, .. } = error {
             if failure::reason(status).as_deref() == Some(TLS_REQUIRED.name) {
-                this = this.with_help(ErrorHint::use_tls(address));
+                this = this.with_hint(ErrorHint::suggest_tls(address));
             }
             this.notes.push(format!("response from {address}"));
         }
@@ -135,7 +135,7 @@ impl CliError {
 
     /// Converts the status of a failed call.
     pub fn from_status(action: impl Into<String>, status: &Status) -> Self {
-        let mut this = Self::new(action, status.message()).with_exit(exit_for_grpc_code(status.code()));
+        let mut this = Self::new(action, status.message()).with_exit_kind(exit_for_grpc_code(status.code()));
         let violations = failure::violations(status);
         // List the invalid fields as notes, unless there is only one and the message already describes it.
         if violations.len() > 1
@@ -152,9 +152,9 @@ impl CliError {
         let accepted = failure::accepted(status);
         let was_applied = [Some(FENCE_PENDING.name), Some(STATE_BEHIND.name)].contains(&reason.as_deref());
         this.is_committed = was_applied && accepted == Some(Accepted::Unknown);
-        this.add_acceptance_note(accepted);
+        this.note_whether_write_was_accepted(accepted);
         this.help = match reason.as_deref() {
-            Some(reason) if reason == FIELD_INVALID.name => ErrorHint::for_violations(&violations),
+            Some(reason) if reason == FIELD_INVALID.name => ErrorHint::for_invalid_fields(&violations),
             Some(reason) => ErrorHint::for_reason(reason),
             None => None,
         };
@@ -163,7 +163,7 @@ impl CliError {
 
     /// Adds a note that says whether the failed write was accepted, unless the error already makes that clear. Even if
     /// a node's message says "not accepted", an earlier try on another node may have been accepted.
-    fn add_acceptance_note(&mut self, accepted: Option<Accepted>) {
+    fn note_whether_write_was_accepted(&mut self, accepted: Option<Accepted>) {
         self.open |= accepted == Some(Accepted::Unknown);
         // If the node reported that the write was applied, its message says so, and no note is needed.
         if self.is_committed {
@@ -202,23 +202,23 @@ impl CliError {
     /// If the advice is `pushrail kinds show webhook`, replaces `webhook` with `kind`, the destination type that the
     /// user's command specified.
     #[must_use]
-    pub(crate) fn with_destination_kind(mut self, kind: &str) -> Self {
-        if self.help == Some(ErrorHint::for_kind(help::DEFAULT_KIND)) {
-            self.help = Some(ErrorHint::for_kind(kind));
+    pub(crate) fn with_kind_in_suggested_command(mut self, kind: &str) -> Self {
+        if self.help == Some(ErrorHint::for_destination_kind(help::DEFAULT_KIND)) {
+            self.help = Some(ErrorHint::for_destination_kind(kind));
         }
         self
     }
 
     /// Replaces the description of the operation that failed.
     #[must_use]
-    pub(crate) fn with_action(mut self, action: String) -> Self {
+    pub(crate) fn with_failed_operation(mut self, action: String) -> Self {
         self.action = action;
         self
     }
 
     /// Sets the exit code.
     #[must_use]
-    pub fn with_exit(mut self, exit: ExitKind) -> Self {
+    pub fn with_exit_kind(mut self, exit: ExitKind) -> Self {
         self.exit = exit;
         self
     }
@@ -226,18 +226,18 @@ impl CliError {
     /// Sets a command for the user to try, which is printed after `try:`.
     #[must_use]
     pub fn with_suggested_command(self, command: &str) -> Self {
-        self.with_help(ErrorHint::Command(command.to_owned()))
+        self.with_hint(ErrorHint::Command(command.to_owned()))
     }
 
     /// Sets an explanation for the user, which is printed after `help:`.
     #[must_use]
     pub fn with_advice(self, advice: &str) -> Self {
-        self.with_help(ErrorHint::Advice(advice.to_owned()))
+        self.with_hint(ErrorHint::Advice(advice.to_owned()))
     }
 
     /// Sets the advice that is printed on the last line.
     #[must_use]
-    pub(crate) fn with_help(mut self, help: ErrorHint) -> Self {
+    pub(crate) fn with_hint(mut self, help: ErrorHint) -> Self {
         self.help = Some(help);
         self
     }
@@ -285,12 +285,12 @@ impl CliError {
     }
 
     /// The advice that is printed on the last line, if there is any.
-    pub(crate) fn help(&self) -> Option<&ErrorHint> {
+    pub(crate) fn hint(&self) -> Option<&ErrorHint> {
         self.help.as_ref()
     }
 
     /// Prints the error to stderr.
-    pub fn report(&self) -> ExitCode {
+    pub fn print_to_stderr(&self) -> ExitCode {
         // If stderr is closed, the exit code still reports the failure.
         drop(io::stderr().lock().write_all(self.render().as_bytes()));
         ExitCode::from(self.exit as u8)
@@ -299,7 +299,7 @@ impl CliError {
 
 /// Summarises a call's failed tries. Returns one line for each distinct error, with the nodes on which it occurred and
 /// how often.
-fn summarize_tries<'a>(tries: impl IntoIterator<Item = &'a Try>) -> Vec<String> {
+fn summarize_failed_tries<'a>(tries: impl IntoIterator<Item = &'a Try>) -> Vec<String> {
     let mut groups: Vec<(&str, Vec<&str>, usize)> = Vec::new();
     for item in tries {
         match groups.iter_mut().find(|(reason, ..)| *reason == item.why) {

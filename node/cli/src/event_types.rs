@@ -13,9 +13,10 @@ use pushrail_api::v1::{
 };
 use serde_json::Value;
 
-use crate::change_args::{ConfirmFlag, VersionFlag, linearizable, print_removed};
+use crate::change_args::{ConfirmFlag, VersionFlag, linearizable_consistency, print_removed};
 use crate::connection_args::{
-    ConnectionArgs, ConsistencyFlag, OutputFormat, PagingFlags, RequestIdFlag, parse_text, parse_trimmed,
+    ConnectionArgs, ConsistencyFlag, OutputFormat, PagingFlags, RequestIdFlag, parse_id_or_address,
+    parse_non_empty,
 };
 use crate::error::CliError;
 use crate::free_text::FreeTextParser;
@@ -49,7 +50,7 @@ Examples:
   pushrail event-types create order.paid --description 'An order was paid.' --example '{\"total\": 12}'")]
     Create {
         /// The type's name, such as order.paid
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         event_type: String,
         #[command(flatten)]
         content: EventTypeFlags,
@@ -59,7 +60,7 @@ Examples:
     /// Show a registered event type; -o json includes its whole schema
     Get {
         /// The type's name
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         event_type: String,
         #[command(flatten)]
         fresh: ConsistencyFlag,
@@ -68,7 +69,7 @@ Examples:
     #[command(mut_arg("limit", |limit| limit.default_value("3000")))]
     List {
         /// Also list the types of this tenant's newest 1,000 events. Required if your API key is limited to one tenant
-        #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
+        #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_id_or_address)]
         tenant: Option<String>,
         #[command(flatten)]
         pages: PagingFlags,
@@ -81,7 +82,7 @@ Examples:
     ])))]
     Update {
         /// The type's name
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         event_type: String,
         #[command(flatten)]
         content: EventTypeFlags,
@@ -99,7 +100,7 @@ Examples:
     /// Remove an event type from the catalogue; its routes and events are not affected
     Delete {
         /// The type's name
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         event_type: String,
         #[command(flatten)]
         version: VersionFlag,
@@ -117,13 +118,13 @@ pub(crate) struct EventTypeFlags {
     #[arg(long, allow_hyphen_values = true, value_parser = FreeTextParser(StringValueParser::new()))]
     description: Option<String>,
     /// The JSON Schema of the payload
-    #[arg(long, value_name = "JSON", value_parser = parse_text)]
+    #[arg(long, value_name = "JSON", value_parser = parse_non_empty)]
     schema: Option<String>,
     /// JSON file that contains the schema, or - for stdin
     #[arg(long, value_name = "FILE", conflicts_with = "schema")]
     schema_file: Option<PathBuf>,
     /// An example of the payload. Every tenant can read it, so do not use real data
-    #[arg(long, value_name = "JSON", value_parser = parse_text)]
+    #[arg(long, value_name = "JSON", value_parser = parse_non_empty)]
     example: Option<String>,
     /// JSON file that contains the example, or - for stdin
     #[arg(long, value_name = "FILE", conflicts_with = "example")]
@@ -155,7 +156,7 @@ pub(crate) async fn run(session: &mut Session, command: EventTypesCommand) -> Re
                     request_id,
                 })
             };
-            session.show_change(session.send_change(|| action, &request, create).await?)
+            session.show_write_result(session.send_write_request(|| action, &request, create).await?)
         }
         EventTypesCommand::Get { event_type, fresh } => {
             let action = format!("show event type {event_type}");
@@ -163,7 +164,7 @@ pub(crate) async fn run(session: &mut Session, command: EventTypesCommand) -> Re
                 event_type,
                 consistency: Some(fresh.consistency),
             };
-            session.show_one(client.get_event_type(request).await.with_action(|| action)?)
+            session.show_resource(client.get_event_type(request).await.with_action(|| action)?)
         }
         EventTypesCommand::List { tenant, pages, fresh } => {
             let page = |page_size, page_token| {
@@ -207,7 +208,7 @@ pub(crate) async fn run(session: &mut Session, command: EventTypesCommand) -> Re
             request,
         } => {
             let action = format!("delete event type {event_type}");
-            confirm.require(&action)?;
+            confirm.require_yes(&action)?;
             let delete = |request_id| {
                 client.delete_event_type(DeleteEventTypeRequest {
                     event_type: event_type.clone(),
@@ -215,7 +216,7 @@ pub(crate) async fn run(session: &mut Session, command: EventTypesCommand) -> Re
                     request_id,
                 })
             };
-            let response = session.send_change(|| action, &request, delete).await?;
+            let response = session.send_write_request(|| action, &request, delete).await?;
             print_removed(session, "event type", &event_type, &response.token)
         }
     }
@@ -231,7 +232,7 @@ async fn update(
     if changes.version == 0 {
         let seen = session.client.get_event_type(GetEventTypeRequest {
             event_type: changes.event_type.clone(),
-            consistency: linearizable(),
+            consistency: linearizable_consistency(),
         });
         changes.version = seen
             .await
@@ -246,7 +247,7 @@ async fn update(
             ..changes
         })
     };
-    session.show_change(session.send_change(|| action, request, send).await?)
+    session.show_write_result(session.send_write_request(|| action, request, send).await?)
 }
 
 /// Returns the JSON that was given on the command line or in a file. An empty file is rejected, because sending it
@@ -303,7 +304,7 @@ impl DetailedResource for EventType {
         let shown = |document: Option<&str>| match document {
             None => "-".to_owned(),
             Some(json) if json.len() <= 400 => json.to_owned(),
-            Some(json) => format!("{} (use -o json to see it)", format::bytes(json.len())),
+            Some(json) => format!("{} (use -o json to see it)", format::format_bytes(json.len())),
         };
         let words: Vec<&str> = self.description.split_whitespace().collect();
         vec![

@@ -8,14 +8,15 @@ use serde_json::Value;
 
 use crate::change_args::ConfirmFlag;
 use crate::connection_args::{
-    ConnectionArgs, ConsistencyFlag, OutputFormat, PagingFlags, TenantFlag, parse_text, parse_trimmed,
+    ConnectionArgs, ConsistencyFlag, OutputFormat, PagingFlags, TenantFlag, parse_id_or_address,
+    parse_non_empty,
 };
 use crate::error::CliError;
-use crate::explain::RouteFilter;
+use crate::explain::RoutingDecisionFilter;
 use crate::filter_args::{TimeRangeFlags, event_outcome};
 use crate::identity::IdentityFlag;
 use crate::input::parse_name_value;
-use crate::resource::{Resource, StateInfo};
+use crate::resource::{Resource, StateFreshness};
 use crate::session::{CommandOutput, ErrorContext as _, Session};
 use crate::table::format_pairs;
 use crate::times::TimeFormatter;
@@ -47,7 +48,7 @@ Examples:
   pushrail events get evt_… --tenant acme --payload > payload.json")]
     Get {
         /// The ID of the event, or of one of its deliveries or attempts
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         event: String,
         #[command(flatten)]
         tenant: OptionalTenantFlag,
@@ -66,7 +67,7 @@ Examples:
   pushrail events explain evt_… --tenant acme --all --consistency linearizable")]
     Explain {
         /// The ID of the event, or of one of its deliveries or attempts
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         event: String,
         #[command(flatten)]
         tenant: OptionalTenantFlag,
@@ -88,7 +89,7 @@ Examples:
     /// The time and status of each attempt are kept
     Expunge {
         /// The event's ID
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         event: String,
         #[command(flatten)]
         tenant: TenantFlag,
@@ -101,7 +102,7 @@ Examples:
 #[derive(Debug, Args)]
 pub(crate) struct OptionalTenantFlag {
     /// Look only in this tenant [default: all tenants that your API key may read]
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_id_or_address)]
     tenant: Option<String>,
 }
 
@@ -110,18 +111,18 @@ pub(crate) struct OptionalTenantFlag {
 pub(crate) struct ListArgs {
     /// What to search for: the value of any attribute (4711, ann@example.com), an idempotency key, an ordering key, an
     /// event type, NAME=VALUE, or an ID
-    #[arg(value_parser = parse_text)]
+    #[arg(value_parser = parse_non_empty)]
     query: Option<String>,
     #[command(flatten)]
     tenant: TenantFlag,
     /// Only events whose type matches this pattern, such as 'order.*'. Can be repeated
-    #[arg(long = "type", value_name = "PATTERN", value_parser = parse_text)]
+    #[arg(long = "type", value_name = "PATTERN", value_parser = parse_non_empty)]
     event_types: Vec<String>,
     /// Only events with this attribute, such as order=4711. Can be repeated
     #[arg(long = "attribute", value_name = "NAME=VALUE", value_parser = parse_name_value)]
     attributes: Vec<(String, String)>,
     /// Only the event that was published with this idempotency key
-    #[arg(long, value_name = "KEY", value_parser = parse_text)]
+    #[arg(long, value_name = "KEY", value_parser = parse_non_empty)]
     idempotency_key: Option<String>,
     /// Only events that no route matched
     #[arg(long)]
@@ -131,7 +132,7 @@ pub(crate) struct ListArgs {
     #[arg(long, value_parser = event_outcome())]
     outcome: Option<EventOutcome>,
     /// Only events that were accepted after the event with this ID
-    #[arg(long, value_name = "EVENT", value_parser = parse_text)]
+    #[arg(long, value_name = "EVENT", value_parser = parse_non_empty)]
     after: Option<String>,
     /// Include payloads (requires -o json)
     #[arg(long)]
@@ -221,7 +222,7 @@ impl Resource for Event {
 
     fn table_row(&self, times: &TimeFormatter) -> Vec<String> {
         vec![
-            times.format_short(self.accepted),
+            times.format_without_offset(self.accepted),
             self.event.clone(),
             self.event_type.clone(),
         ]
@@ -267,7 +268,7 @@ pub(crate) async fn run(session: &mut Session, command: EventsCommand) -> Result
             let response = session.client.get_event(request).await;
             let response = response.with_action(|| format!("show event {event}"));
             let response = response.map_err(|error| fresh.adjust_not_found_hint(error))?;
-            let state_info = StateInfo::new(&response.applied, response.age);
+            let state_info = StateFreshness::new(&response.applied, response.age);
             let mut found = response.event.unwrap_or_default();
             if let Some(decryptor) = identity.decryptor_for(&found)? {
                 found.sealed = !decryptor.decrypt_in_place(&mut found.payload);
@@ -279,14 +280,14 @@ pub(crate) async fn run(session: &mut Session, command: EventsCommand) -> Result
                 ));
             }
             if payload {
-                return session.write(&found.payload);
+                return session.write_stdout(&found.payload);
             }
-            session.show(&CommandOutput {
+            session.print_output(&CommandOutput {
                 text: format_details(session, &found),
-                json: state_info.wrap_json("event", json::from_event(&found, true)),
+                json: state_info.wrap_in_json_object("event", json::from_event(&found, true)),
                 names: vec![found.event],
             })?;
-            session.note_state_info(&state_info);
+            session.print_state_freshness(&state_info);
             Ok(())
         }
         EventsCommand::Explain {
@@ -299,9 +300,9 @@ pub(crate) async fn run(session: &mut Session, command: EventsCommand) -> Result
             let tenant = tenant.tenant.unwrap_or_default();
             let decryptor = identity.fetch_decryptor(session, &tenant, &event).await?;
             let routes = if all {
-                RouteFilter::All
+                RoutingDecisionFilter::All
             } else {
-                RouteFilter::Matched
+                RoutingDecisionFilter::Matched
             };
             let request = ExplainEventRequest {
                 tenant,
@@ -316,7 +317,7 @@ pub(crate) async fn run(session: &mut Session, command: EventsCommand) -> Result
                     decryptor.decrypt_attempts(&mut delivery.attempts);
                 }
             }
-            session.show(&CommandOutput {
+            session.print_output(&CommandOutput {
                 text: explain::render(&explanation, routes, &session.times.with_now(explanation.now)),
                 json: json::from_explanation(&explanation),
                 names: explanation
@@ -325,7 +326,7 @@ pub(crate) async fn run(session: &mut Session, command: EventsCommand) -> Result
                     .filter_map(|item| Some(item.delivery.as_ref()?.delivery.clone()))
                     .collect(),
             })?;
-            session.note_state_info(&StateInfo::new(&explanation.applied, explanation.age));
+            session.print_state_freshness(&StateFreshness::new(&explanation.applied, explanation.age));
             Ok(())
         }
     }
@@ -345,9 +346,9 @@ fn format_details(session: &Session, event: &Event) -> String {
         ),
     ];
     if !event.sealed && event.payload_dropped.is_none() {
-        rows.push(("payload", format::bytes(event.payload.len())));
+        rows.push(("payload", format::format_bytes(event.payload.len())));
     }
-    rows.extend(explain::optional_fields(event, &session.times));
+    rows.extend(explain::optional_event_fields(event, &session.times));
     let mut text = format_pairs(&rows);
     if !event.sealed {
         text.push_str(&format_payload(&event.payload));
@@ -363,7 +364,10 @@ fn format_payload(payload: &[u8]) -> String {
     let readable = |character: char| !character.is_control() || character.is_whitespace();
     match std::str::from_utf8(payload) {
         Ok(text) if text.chars().all(readable) => {
-            format!("\n{}\n", stdout::quote_on_terminal(text.trim_end_matches('\n')))
+            format!(
+                "\n{}\n",
+                stdout::prefix_lines_if_terminal(text.trim_end_matches('\n'))
+            )
         }
         Ok(_) | Err(_) => {
             "\nthe payload is binary; use --payload for the raw bytes or -o json for base64\n".to_owned()

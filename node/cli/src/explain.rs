@@ -13,7 +13,7 @@ use crate::{destinations, format, identity};
 
 /// Which routing decisions are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RouteFilter {
+pub(crate) enum RoutingDecisionFilter {
     /// Shows only the routes whose pattern matched, and the number of other routes.
     Matched,
     /// All routes.
@@ -24,7 +24,7 @@ pub(crate) enum RouteFilter {
 /// that relative times are correct.
 pub(crate) fn render(
     explanation: &ExplainEventResponse,
-    routes: RouteFilter,
+    routes: RoutingDecisionFilter,
     times: &TimeFormatter,
 ) -> String {
     let empty = Event::default();
@@ -35,7 +35,7 @@ pub(crate) fn render(
         event.event,
         event.event_type,
         event.content_type,
-        format::bytes(size)
+        format::format_bytes(size)
     );
     text.push_str(&format!("tenant     {}\n", event.tenant));
     text.push_str(&format!(
@@ -43,7 +43,7 @@ pub(crate) fn render(
         times.format_with_relative(event.accepted),
         event.door_node
     ));
-    for (name, value) in optional_fields(event, times) {
+    for (name, value) in optional_event_fields(event, times) {
         text.push_str(&format!("{name:10} {}\n", format::escape_to_one_line(&value)));
     }
     text.push_str(&format!(
@@ -59,7 +59,7 @@ pub(crate) fn render(
 }
 
 /// Returns the name and value of each optional field that is set on the event.
-pub(crate) fn optional_fields(event: &Event, times: &TimeFormatter) -> Vec<(&'static str, String)> {
+pub(crate) fn optional_event_fields(event: &Event, times: &TimeFormatter) -> Vec<(&'static str, String)> {
     let attributes = event.attributes.iter();
     let attributes: Vec<String> = attributes
         .map(|(name, value)| format!("{name}={value}"))
@@ -96,7 +96,7 @@ pub(crate) fn format_idempotency_key(key: &str) -> String {
     }
 }
 
-fn write_routing(text: &mut String, decisions: &[RoutingDecision], routes: RouteFilter) {
+fn write_routing(text: &mut String, decisions: &[RoutingDecision], routes: RoutingDecisionFilter) {
     if decisions.is_empty() {
         text.push_str("routing    the tenant had no routes\n");
         return;
@@ -110,8 +110,8 @@ fn write_routing(text: &mut String, decisions: &[RoutingDecision], routes: Route
     };
     let matched = decisions.iter().filter(sends).count();
     let shown: Vec<&RoutingDecision> = match routes {
-        RouteFilter::Matched => decisions.iter().filter(matches).collect(),
-        RouteFilter::All => decisions.iter().collect(),
+        RoutingDecisionFilter::Matched => decisions.iter().filter(matches).collect(),
+        RoutingDecisionFilter::All => decisions.iter().collect(),
     };
     let hidden = match decisions.len() - shown.len() {
         0 => String::new(),
@@ -119,7 +119,7 @@ fn write_routing(text: &mut String, decisions: &[RoutingDecision], routes: Route
     };
     text.push_str(&format!(
         "routing    {matched} of {} matched{hidden}\n",
-        format::pluralize(decisions.len(), "route", "routes")
+        format::count_with_noun(decisions.len(), "route", "routes")
     ));
     let widest = |part: fn(&RoutingDecision) -> &str| {
         shown
@@ -185,7 +185,7 @@ pub(crate) fn write_delivery(
     let target = explained
         .destination
         .as_ref()
-        .map(|destination| format::escape_to_one_line(&destinations::describe_target(destination)))
+        .map(|destination| format::escape_to_one_line(&destinations::format_url_or_settings(destination)))
         .unwrap_or_default();
     let kind = explained
         .destination
@@ -242,7 +242,7 @@ fn describe_next_step(tenant: &str, explained: &ExplainedDelivery, times: &TimeF
                 "{}, {}{}",
                 describe_due_attempt(attempt, times),
                 describe_owner(&owner),
-                in_flight_remark(attempt, &owner, times)
+                blocked_or_in_flight_note(attempt, &owner, times)
             )
         }
         Some(next_step::Step::Waiting(waiting)) => {
@@ -271,7 +271,7 @@ fn describe_next_step(tenant: &str, explained: &ExplainedDelivery, times: &TimeF
         Some(next_step::Step::Dead(dead)) => format!(
             "dead since {}: {}; kept until {}; to replay it: pushrail dlq replay {} --tenant {tenant}",
             times.format_with_relative(dead.at),
-            format::describe_death(dead.reason),
+            format::describe_dead_letter_reason(dead.reason),
             times.format_time(dead.kept_until),
             explained
                 .delivery
@@ -283,7 +283,7 @@ fn describe_next_step(tenant: &str, explained: &ExplainedDelivery, times: &TimeF
             "expired {}: dead since {} ({}), and not replayed within its retention period",
             times.format_with_relative(expired.at),
             times.format_time(expired.died),
-            format::describe_death(expired.reason),
+            format::describe_dead_letter_reason(expired.reason),
         ),
         Some(next_step::Step::Discarded(discarded)) => {
             let by = match discarded.by.as_str() {
@@ -321,7 +321,7 @@ fn describe_next_step(tenant: &str, explained: &ExplainedDelivery, times: &TimeF
 
 /// Returns a remark to print if the delivery's next attempt is blocked or may already be running. Attempts are recorded
 /// only when they finish, so the command cannot tell whether a due attempt has started.
-fn in_flight_remark(attempt: &next_step::Attempt, owner: &Owner, times: &TimeFormatter) -> String {
+fn blocked_or_in_flight_note(attempt: &next_step::Attempt, owner: &Owner, times: &TimeFormatter) -> String {
     if !attempt.locked.is_empty() {
         format!(
             "; blocked until the credential can be decrypted: {}",

@@ -14,7 +14,7 @@ use prost_types::Timestamp;
 use pushrail_api::v1::{Consistency, consistency};
 use pushrail_api::{Client, ClientError};
 
-use crate::change_args::linearizable;
+use crate::change_args::linearizable_consistency;
 use crate::error::CliError;
 use crate::export::target::{ExportPosition, ExportTarget};
 use crate::filter_args::parse_time_flag;
@@ -117,7 +117,7 @@ pub(crate) async fn run<R: ExportRow>(
         until: parse_saved_time(&position.until)?,
         page_size: PAGE_SIZE,
         page_token: position.page_token.clone(),
-        consistency: linearizable(),
+        consistency: linearizable_consistency(),
     };
     loop {
         let page = nodes.call(async |client| fetch(client, page_request.clone()).await);
@@ -168,7 +168,7 @@ pub(crate) async fn run<R: ExportRow>(
     }
     target.finish()?;
     if let Some(file) = &export.file {
-        let count = format::pluralize(position.rows, names[0], names[1]);
+        let count = format::count_with_noun(position.rows, names[0], names[1]);
         session.print_note(&format!("exported {count} to {}", file.display()));
     }
     Ok(())
@@ -213,6 +213,6 @@ fn parse_saved_time(text: &Option<String>) -> Result<Option<Timestamp>, CliError
 }
 
 /// Returns a function that converts an I/O error to a `CliError`. `action` describes the operation that failed.
-fn to_cli_error(action: String) -> impl FnOnce(io::Error) -> CliError {
+fn io_error_mapper(action: String) -> impl FnOnce(io::Error) -> CliError {
     move |error| CliError::new(action, error.to_string())
 }

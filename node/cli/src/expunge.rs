@@ -5,7 +5,7 @@ use std::time::Duration;
 use pushrail_api::json::of;
 use pushrail_api::v1::{ExpungeEventRequest, ExpungeTenantRequest, GetExpungeRequest};
 
-use crate::change_args::{ConfirmFlag, linearizable};
+use crate::change_args::{ConfirmFlag, linearizable_consistency};
 use crate::connection_args::RequestIdFlag;
 use crate::error::CliError;
 use crate::session::{CommandOutput, ErrorContext as _, Session};
@@ -22,7 +22,7 @@ pub(crate) async fn expunge_event(
     confirm: ConfirmFlag,
 ) -> Result<(), CliError> {
     let action = format!("erase the payload of {event}");
-    confirm.require(&action)?;
+    confirm.require_yes(&action)?;
     let request = ExpungeEventRequest {
         tenant,
         event: event.clone(),
@@ -32,7 +32,7 @@ pub(crate) async fn expunge_event(
         .expunge_event(request)
         .await
         .with_action(|| action)?;
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text: format!(
             "erased the payload of {event}\nnumber of scheduled deliveries and dead letters discarded: \
              {}\n{DISK_NOTICE}",
@@ -50,27 +50,27 @@ pub(crate) async fn expunge_tenant(
     request: &RequestIdFlag,
 ) -> Result<(), CliError> {
     let action = format!("erase all payloads of {tenant}");
-    confirm.require(&action)?;
+    confirm.require_yes(&action)?;
     let begin = |request_id| {
         session.client.expunge_tenant(ExpungeTenantRequest {
             tenant: tenant.clone(),
             request_id,
         })
     };
-    session.send_change(|| action, request, begin).await?;
+    session.send_write_request(|| action, request, begin).await?;
     session.print_note(
         "erasing the payloads; if you interrupt this command, the erasure continues in the background",
     );
     loop {
         let request = GetExpungeRequest {
             tenant: tenant.clone(),
-            consistency: linearizable(),
+            consistency: linearizable_consistency(),
         };
         let progress = session.client.get_expunge(request).await.with_action(|| {
             "check the progress of the erasure (it continues in the background)".to_owned()
         })?;
         if !progress.running {
-            return session.show(&CommandOutput {
+            return session.print_output(&CommandOutput {
                 text: format!(
                     "number of payloads of tenant {tenant} erased: {}\n{DISK_NOTICE}",
                     progress.events

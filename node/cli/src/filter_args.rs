@@ -4,7 +4,7 @@ use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use pushrail_api::v1::{AttemptOutcome, Cause, DeliveryState, EventOutcome, HealthStatus, Order, StatsGroup};
 
-use crate::connection_args::parse_text;
+use crate::connection_args::parse_non_empty;
 use crate::error::CliError;
 use crate::session::Session;
 
@@ -12,7 +12,7 @@ use crate::session::Session;
 #[derive(Clone, Debug, Args)]
 pub(crate) struct FilterArgs {
     /// Only events of this type
-    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_non_empty)]
     pub(crate) event_type: Option<String>,
     #[command(flatten)]
     pub(crate) period: TimeRangeFlags,

@@ -36,12 +36,12 @@ enum_names! {
 }
 
 /// Replaces the underscores in an enum value's name with spaces, for human-readable output.
-pub(crate) fn humanize(name: &str) -> String {
+pub(crate) fn humanize_enum_name(name: &str) -> String {
     name.replace('_', " ")
 }
 
 /// Returns why a delivery is dead, as part of a sentence.
-pub(crate) fn describe_death(number: i32) -> &'static str {
+pub(crate) fn describe_dead_letter_reason(number: i32) -> &'static str {
     match DeathReason::try_from(number).unwrap_or_default() {
         DeathReason::Unspecified => "the reason is unknown",
         DeathReason::Permanent => "the failure was permanent",
@@ -51,15 +51,15 @@ pub(crate) fn describe_death(number: i32) -> &'static str {
 }
 
 /// Formats a number of bytes on disk. The largest unit used is GiB.
-pub fn disk_bytes(count: u64) -> String {
+pub fn format_disk_bytes(count: u64) -> String {
     match usize::try_from(count) {
-        Ok(small) if small < 1 << 30 => bytes(small),
+        Ok(small) if small < 1 << 30 => format_bytes(small),
         Ok(_) | Err(_) => format!("{:.1} GiB", count as f64 / f64::from(1 << 30)),
     }
 }
 
 /// Formats a number of bytes. The largest unit used is MiB.
-pub(crate) fn bytes(count: usize) -> String {
+pub(crate) fn format_bytes(count: usize) -> String {
     let tenths = |unit: usize| {
         let tenths = (count * 10 + unit / 2) / unit;
         format!("{}.{}", tenths / 10, tenths % 10)
@@ -102,7 +102,7 @@ fn escape_controls_except(text: &str, allowed: impl Fn(char) -> bool) -> String 
 }
 
 /// Formats a number followed by the singular or plural noun, such as "1 event" or "2 events".
-pub(crate) fn pluralize(number: usize, singular: &str, plural: &str) -> String {
+pub(crate) fn count_with_noun(number: usize, singular: &str, plural: &str) -> String {
     format!("{number} {}", if number == 1 { singular } else { plural })
 }
 
@@ -120,7 +120,10 @@ mod tests {
     #[test]
     fn formats_enum_values_as_words() {
         assert_eq!(cause(i32::from(Cause::TooLarge)), "too_large");
-        assert_eq!(humanize(&cause(i32::from(Cause::TooLarge))), "too large");
+        assert_eq!(
+            humanize_enum_name(&cause(i32::from(Cause::TooLarge))),
+            "too large"
+        );
         assert_eq!(delivery_state(99), "unspecified");
     }
 
@@ -131,8 +134,8 @@ mod tests {
 
     #[test]
     fn formats_sizes_with_units() {
-        assert_eq!(bytes(12), "12 B");
-        assert_eq!(bytes(1229), "1.2 KiB");
-        assert_eq!(bytes(1024 * 1024), "1.0 MiB");
+        assert_eq!(format_bytes(12), "12 B");
+        assert_eq!(format_bytes(1229), "1.2 KiB");
+        assert_eq!(format_bytes(1024 * 1024), "1.0 MiB");
     }
 }

@@ -16,7 +16,7 @@ impl<P: TypedValueParser> TypedValueParser for FreeTextParser<P> {
 
     fn parse_ref(&self, cmd: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<P::Value, Error> {
         match (arg, value.to_str()) {
-            (Some(arg), Some(text)) if is_option(cmd, text) => Err(Error::raw(
+            (Some(arg), Some(text)) if is_known_option_name(cmd, text) => Err(Error::raw(
                 ErrorKind::InvalidValue,
                 format!(
                     "a value is required for '{arg}' but none was supplied: '{text}' is another option\n"
@@ -27,7 +27,7 @@ impl<P: TypedValueParser> TypedValueParser for FreeTextParser<P> {
     }
 }
 
-fn is_option(cmd: &Command, text: &str) -> bool {
+fn is_known_option_name(cmd: &Command, text: &str) -> bool {
     let name = text.split_once('=').map_or(text, |(name, _)| name);
     cmd.get_arguments().any(|arg| {
         let long = arg.get_long().map(|long| format!("--{long}"));

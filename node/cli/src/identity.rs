@@ -9,7 +9,7 @@ use clap::Args;
 use pushrail_api::private::{self, EventKey};
 use pushrail_api::v1::{Attempt, Event, GetEventRequest};
 
-use crate::change_args::linearizable;
+use crate::change_args::linearizable_consistency;
 use crate::error::CliError;
 use crate::input;
 use crate::session::{ErrorContext as _, Session};
@@ -43,7 +43,7 @@ impl IdentityFlag {
         let request = GetEventRequest {
             tenant: tenant.to_owned(),
             event: event.to_owned(),
-            consistency: linearizable(),
+            consistency: linearizable_consistency(),
         };
         let response = session
             .client

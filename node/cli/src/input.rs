@@ -10,7 +10,7 @@ use pushrail_model::text;
 use crate::error::CliError;
 
 /// Returns the exact bytes of a file, or of stdin if `path` is `-`.
-pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
+pub(crate) fn read_file_or_stdin(path: &Path) -> Result<Vec<u8>, CliError> {
     let action = || format!("read {}", path.display());
     if path == Path::new("-") {
         let mut bytes = Vec::new();
@@ -25,7 +25,7 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
 
 /// Reads a text file and removes any byte-order mark.
 pub(crate) fn read_text(path: &Path) -> Result<String, CliError> {
-    text::decode(read(path)?)
+    text::decode_utf8_or_utf16(read_file_or_stdin(path)?)
         .map_err(|error| CliError::usage(format!("read {}", path.display()), error.to_string()))
 }
 
@@ -49,6 +49,6 @@ mod tests {
         fs::write(file.path(), saved).unwrap();
 
         assert_eq!(read_text(file.path()).unwrap(), "whsec_abc\n");
-        assert_eq!(read(file.path()).unwrap(), saved.as_bytes());
+        assert_eq!(read_file_or_stdin(file.path()).unwrap(), saved.as_bytes());
     }
 }

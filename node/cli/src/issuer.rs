@@ -11,7 +11,7 @@ use pushrail_api::v1::{
 use serde_json::Value;
 
 use crate::change_args::ConfirmFlag;
-use crate::connection_args::{ConnectionArgs, ConsistencyFlag, RequestIdFlag, TenantFlag, parse_text};
+use crate::connection_args::{ConnectionArgs, ConsistencyFlag, RequestIdFlag, TenantFlag, parse_non_empty};
 use crate::error::CliError;
 use crate::resource::{DetailedResource, Resource};
 use crate::session::{CommandOutput, ErrorContext as _, Session};
@@ -44,7 +44,7 @@ Examples:
 Customers enter this URL in their clouds. If you change it, all of them have to update their trust settings.")]
     Set {
         /// The public URL at which clouds reach the nodes' HTTP port. It can have a path
-        #[arg(long, value_parser = parse_text)]
+        #[arg(long, value_parser = parse_non_empty)]
         url: String,
         #[command(flatten)]
         request: RequestIdFlag,
@@ -84,12 +84,12 @@ pub(crate) async fn run(session: &mut Session, command: IssuerCommand) -> Result
         IssuerCommand::Get { fresh } => {
             let consistency = Some(fresh.consistency);
             let response = session.client.get_issuer(GetIssuerRequest { consistency }).await;
-            session.show_one(response.with_action(|| "show the issuer".to_owned())?)
+            session.show_resource(response.with_action(|| "show the issuer".to_owned())?)
         }
         IssuerCommand::Set { url, request } => {
             let send = |request_id| session.client.set_issuer(SetIssuerRequest { url, request_id });
             let action = || "set the issuer's URL".to_owned();
-            session.show_change(session.send_change(action, &request, send).await?)
+            session.show_write_result(session.send_write_request(action, &request, send).await?)
         }
         IssuerCommand::Rotate {
             overlap,
@@ -104,13 +104,17 @@ pub(crate) async fn run(session: &mut Session, command: IssuerCommand) -> Result
                 })
             };
             let action = || "rotate the issuer's key".to_owned();
-            session.show_change(session.send_change(action, &request, send).await?)
+            session.show_write_result(session.send_write_request(action, &request, send).await?)
         }
         IssuerCommand::Disable { confirm, request } => {
             let action = "turn the issuer off";
-            confirm.require(action)?;
+            confirm.require_yes(action)?;
             let send = |request_id| session.client.disable_issuer(DisableIssuerRequest { request_id });
-            session.show_change(session.send_change(|| action.to_owned(), &request, send).await?)
+            session.show_write_result(
+                session
+                    .send_write_request(|| action.to_owned(), &request, send)
+                    .await?,
+            )
         }
         IssuerCommand::Subject {
             tenant: TenantFlag { tenant },
@@ -118,7 +122,7 @@ pub(crate) async fn run(session: &mut Session, command: IssuerCommand) -> Result
             let action = format!("show the subject of tenant {tenant}");
             let found = session.client.get_subject(GetSubjectRequest { tenant }).await;
             let found = found.with_action(|| action)?;
-            session.show(&CommandOutput {
+            session.print_output(&CommandOutput {
                 text: format_pairs(&[
                     ("issuer", found.issuer.clone()),
                     ("subject", found.subject.clone()),
@@ -153,12 +157,12 @@ impl DetailedResource for IssuerSettings {
         if self.url.is_empty() {
             return vec![("url", "none; the issuer is off".to_owned())];
         }
-        let keys = self.keys.iter().map(|key| key_line(key, times));
+        let keys = self.keys.iter().map(|key| describe_key(key, times));
         [("url", self.url.clone())].into_iter().chain(keys).collect()
     }
 }
 
-fn key_line(key: &IssuerKey, times: &TimeFormatter) -> (&'static str, String) {
+fn describe_key(key: &IssuerKey, times: &TimeFormatter) -> (&'static str, String) {
     let (name, relation, time) = match key.state() {
         IssuerKeyState::Pending => ("pending key", "signs from", key.signs_from),
         IssuerKeyState::Retired => ("retired key", "published until", key.published_until),

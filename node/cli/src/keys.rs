@@ -12,7 +12,9 @@ use pushrail_api::v1::{
 use serde_json::{Value, json};
 
 use crate::change_args::{ConfirmFlag, print_removed_with_message};
-use crate::connection_args::{ConnectionArgs, ConsistencyFlag, PagingFlags, parse_text, parse_trimmed};
+use crate::connection_args::{
+    ConnectionArgs, ConsistencyFlag, PagingFlags, parse_id_or_address, parse_non_empty,
+};
 use crate::error::CliError;
 use crate::free_text::FreeTextParser;
 use crate::portal::{self, ThemeName};
@@ -42,13 +44,13 @@ Examples:
   pushrail keys create acme-orders --role publisher --tenant acme --ttl 90d")]
     Create {
         /// The key's ID: up to 128 letters, digits, '-', '_' and '.' [default: generated]
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         key: Option<String>,
         /// The key's role, which determines its permissions
         #[arg(long, value_enum)]
         role: RoleName,
         /// The tenant to limit the key to. Applies to the roles `tenant`, `publisher` and `reader`
-        #[arg(long, value_name = "TENANT", value_parser = parse_trimmed)]
+        #[arg(long, value_name = "TENANT", value_parser = parse_id_or_address)]
         tenant: Option<String>,
         /// Make a publisher or reader key valid for all tenants, including future ones
         #[arg(long, conflicts_with = "tenant")]
@@ -68,7 +70,7 @@ Examples:
     /// Show a key without its secret
     Get {
         /// The key's ID
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         key: String,
         #[command(flatten)]
         fresh: ConsistencyFlag,
@@ -76,7 +78,7 @@ Examples:
     /// List keys without their secrets
     List {
         /// Only keys of this tenant
-        #[arg(long, value_name = "TENANT", value_parser = parse_trimmed)]
+        #[arg(long, value_name = "TENANT", value_parser = parse_id_or_address)]
         tenant: Option<String>,
         #[command(flatten)]
         pages: PagingFlags,
@@ -86,7 +88,7 @@ Examples:
     /// Revoke a key; once this returns, no node accepts it
     Revoke {
         /// The key's ID
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         key: String,
         #[command(flatten)]
         confirm: ConfirmFlag,
@@ -104,7 +106,7 @@ Examples:
 #[derive(Debug, Args)]
 pub(crate) struct LinkArgs {
     /// The tenant
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_id_or_address)]
     tenant: String,
     /// The link's role: `tenant` can make changes, and `reader` can only read
     #[arg(long, value_parser = ["tenant", "reader"])]
@@ -113,22 +115,22 @@ pub(crate) struct LinkArgs {
     #[arg(long, value_name = "DURATION", value_parser = times::parse_nonzero_duration)]
     ttl: Option<Duration>,
     /// An origin that may embed the portal, such as https://app.example.com. Can be repeated
-    #[arg(long = "embed-origin", value_name = "ORIGIN", value_parser = parse_text)]
+    #[arg(long = "embed-origin", value_name = "ORIGIN", value_parser = parse_non_empty)]
     embed_origins: Vec<String>,
     /// The URL at which browsers reach the nodes' HTTP port [default: print only the link's path]
-    #[arg(long, value_name = "URL", value_parser = parse_text)]
+    #[arg(long, value_name = "URL", value_parser = parse_non_empty)]
     base_url: Option<String>,
     /// The theme of the link's sessions [default: the theme in the portal's settings]
     #[arg(long, value_enum, ignore_case = true)]
     theme: Option<ThemeName>,
     /// The page that the link opens, such as destinations or events/evt_… [default: live]
-    #[arg(long, value_name = "PAGE", value_parser = parse_text)]
+    #[arg(long, value_name = "PAGE", value_parser = parse_non_empty)]
     start_page: Option<String>,
     /// Hide the name, logo and navigation, so that your product can provide its own
     #[arg(long)]
     hide_navigation: bool,
     /// A URL in your product to which the visitor returns when the link or its session has expired
-    #[arg(long, value_name = "URL", value_parser = parse_text)]
+    #[arg(long, value_name = "URL", value_parser = parse_non_empty)]
     return_url: Option<String>,
 }
 
@@ -168,7 +170,7 @@ impl RoleName {
     }
 
     /// Returns an error message if the role does not allow this combination of `--tenant` and `--all-tenants`.
-    fn scope_problem(self, tenant: Option<&str>, all_tenants: bool) -> Option<&'static str> {
+    fn tenant_scope_error(self, tenant: Option<&str>, all_tenants: bool) -> Option<&'static str> {
         match (self, tenant, all_tenants) {
             (Self::Publisher | Self::Reader, None, false) => Some("give `--tenant` or `--all-tenants`"),
             (Self::Tenant, None, false) => Some("give `--tenant`"),
@@ -200,7 +202,7 @@ pub(crate) async fn run(session: &mut Session, command: KeysCommand) -> Result<(
                 Some(key) => format!("create API key {key}"),
                 None => "create an API key".to_owned(),
             };
-            if let Some(problem) = role.scope_problem(tenant.as_deref(), all_tenants) {
+            if let Some(problem) = role.tenant_scope_error(tenant.as_deref(), all_tenants) {
                 return Err(CliError::usage(action(), problem));
             }
             let request = CreateApiKeyRequest {
@@ -213,7 +215,7 @@ pub(crate) async fn run(session: &mut Session, command: KeysCommand) -> Result<(
             };
             let response = client.create_api_key(request).await.with_action(action)?;
             let secret = response.secret.clone();
-            session.show_change_with(response, &[("secret", secret.clone(), json!(secret))])?;
+            session.show_write_result_with_fields(response, &[("secret", secret.clone(), json!(secret))])?;
             session.print_note(
                 "save the secret now, because it is not shown again; to use the key, pass the secret in \
                  PUSHRAIL_API_KEY or in the header `authorization: Bearer …`",
@@ -227,7 +229,7 @@ pub(crate) async fn run(session: &mut Session, command: KeysCommand) -> Result<(
                 consistency: Some(fresh.consistency),
             };
             let response = client.get_api_key(request).await;
-            session.show_one(response.with_action(|| format!("show API key {key}"))?)
+            session.show_resource(response.with_action(|| format!("show API key {key}"))?)
         }
         KeysCommand::List { tenant, pages, fresh } => {
             let page = |page_size, page_token| {
@@ -244,7 +246,7 @@ pub(crate) async fn run(session: &mut Session, command: KeysCommand) -> Result<(
         }
         KeysCommand::Revoke { key, confirm } => {
             let action = format!("revoke API key {key}");
-            confirm.require(&action)?;
+            confirm.require_yes(&action)?;
             let request = RevokeApiKeyRequest { api_key: key.clone() };
             let response = client.revoke_api_key(request).await.with_action(|| action)?;
             print_removed_with_message(session, format!("API key {key} revoked\n"), &key, &response.token)
@@ -296,7 +298,7 @@ async fn create_portal_link(session: &Session, args: LinkArgs) -> Result<(), Cli
                    upgrade the node, or omit these flags";
         return Err(CliError::new(action, reason));
     }
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text: format!("{}\n", link.url),
         json: of(&link),
         names: vec![link.url],
@@ -318,7 +320,7 @@ impl Resource for ApiKey {
         vec![
             self.api_key.clone(),
             format_role(self),
-            format_scope(self),
+            format_tenant_scope(self),
             format_expiry(self, times),
             self.description.clone(),
         ]
@@ -334,7 +336,7 @@ impl DetailedResource for ApiKey {
         vec![
             ("key", self.api_key.clone()),
             ("role", format_role(self)),
-            ("tenant", format_scope(self)),
+            ("tenant", format_tenant_scope(self)),
             ("description", self.description.clone()),
             ("created", times.format_with_relative(self.created)),
             ("expires", format_expiry(self, times)),
@@ -348,7 +350,7 @@ fn format_role(key: &ApiKey) -> String {
 }
 
 /// Returns the key's tenant for display. A key for all tenants gets a label that cannot be mistaken for a tenant's ID.
-fn format_scope(key: &ApiKey) -> String {
+fn format_tenant_scope(key: &ApiKey) -> String {
     match key.tenant.as_str() {
         "" => "(all)".to_owned(),
         tenant => tenant.to_owned(),

@@ -8,7 +8,7 @@ use pushrail_api::v1::{
 };
 use serde_json::json;
 
-use crate::connection_args::{ConnectionArgs, parse_text, parse_trimmed};
+use crate::connection_args::{ConnectionArgs, parse_id_or_address, parse_non_empty};
 use crate::destinations::setting_args::SettingArgs;
 use crate::error::CliError;
 use crate::format;
@@ -31,7 +31,7 @@ pub(crate) enum KindsCommand {
     #[command(alias = "get")]
     Show {
         /// The destination type, such as webhook
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         kind: String,
     },
     /// List all destination types
@@ -50,18 +50,18 @@ Examples:
 #[derive(Debug, Args)]
 pub(crate) struct SetupArgs {
     /// The destination type, such as postgres
-    #[arg(value_parser = parse_text)]
+    #[arg(value_parser = parse_non_empty)]
     kind: String,
     #[command(flatten)]
     setting_args: SettingArgs,
     /// Name of the user that the setup steps create. Use it instead of passing a credential
-    #[arg(long, value_parser = parse_text, conflicts_with_all = ["credential_file", "secret_file"])]
+    #[arg(long, value_parser = parse_non_empty, conflicts_with_all = ["credential_file", "secret_file"])]
     user: Option<String>,
     /// ID of the tenant, which replaces `{tenant}` in the settings
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_id_or_address)]
     tenant: Option<String>,
     /// An event type, which replaces `{type}` in the name of a table or topic [default: order.paid]
-    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_non_empty)]
     event_type: Option<String>,
 }
 
@@ -72,13 +72,13 @@ pub(crate) async fn run(session: &mut Session, command: KindsCommand) -> Result<
             let response = session.client.get_kind(request).await;
             let response = response.with_action(|| format!("show destination type {kind}"))?;
             let kind = response.kind.unwrap_or_default();
-            session.show(&CommandOutput {
+            session.print_output(&CommandOutput {
                 text: format_details(&kind),
                 json: json!({ "kind": of(&kind) }),
                 names: vec![kind.kind],
             })
         }
-        KindsCommand::Setup(arguments) => print_setup(session, *arguments).await,
+        KindsCommand::Setup(arguments) => print_setup_steps(session, *arguments).await,
         KindsCommand::List => {
             let response = session.client.list_kinds(ListKindsRequest {}).await;
             let kinds = response
@@ -87,7 +87,7 @@ pub(crate) async fn run(session: &mut Session, command: KindsCommand) -> Result<
             let rows = kinds
                 .iter()
                 .map(|kind| vec![kind.kind.clone(), kind.family.clone(), kind.description.clone()]);
-            session.show(&CommandOutput {
+            session.print_output(&CommandOutput {
                 text: format_table(&["kind", "family", "description"], rows),
                 json: json!({ "kinds": kinds.iter().map(of).collect::<Vec<_>>() }),
                 names: kinds.iter().map(|kind| kind.kind.clone()).collect(),
@@ -96,7 +96,7 @@ pub(crate) async fn run(session: &mut Session, command: KindsCommand) -> Result<
     }
 }
 
-async fn print_setup(session: &Session, setup: SetupArgs) -> Result<(), CliError> {
+async fn print_setup_steps(session: &Session, setup: SetupArgs) -> Result<(), CliError> {
     let request = SetupKindRequest {
         kind: setup.kind.clone(),
         settings: setup.setting_args.settings_json(&setup.kind)?,
@@ -116,7 +116,7 @@ async fn print_setup(session: &Session, setup: SetupArgs) -> Result<(), CliError
         "" => format!("{number}. {}\n", step.text),
         code => format!("{number}. {}\n\n{code}\n", step.text),
     };
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text: (1..)
             .zip(&response.steps)
             .map(step)
@@ -139,12 +139,12 @@ fn format_details(kind: &Kind) -> String {
     text.push_str(&format_fields(&kind.settings));
     text.push_str("\ncredential\n");
     text.push_str(&format_fields(&kind.credential));
-    text.push_str(&format_rules(&kind.rules));
+    text.push_str(&format_response_rules(&kind.rules));
     text
 }
 
 /// Formats response rules as a table with a heading.
-pub(crate) fn format_rules(rules: &[KindRule]) -> String {
+pub(crate) fn format_response_rules(rules: &[KindRule]) -> String {
     let mut text = "\nresponse rules (the first matching rule applies)\n".to_owned();
     let rows = rules.iter().map(|rule| {
         let delivered = rule.class() == RuleClass::Delivered;
@@ -163,7 +163,7 @@ pub(crate) fn format_rules(rules: &[KindRule]) -> String {
             if delivered {
                 "-".to_owned()
             } else {
-                format::humanize(&format::cause(rule.cause))
+                format::humanize_enum_name(&format::cause(rule.cause))
             },
             reason,
         ]
@@ -177,7 +177,7 @@ fn describe_batching(kind: &Kind) -> String {
     if kind.settings.iter().any(|field| field.name == "batch") {
         format!("up to {events} events, unless `batch.events` sets another limit")
     } else {
-        format::pluralize(events, "event", "events at most")
+        format::count_with_noun(events, "event", "events at most")
     }
 }
 

@@ -109,63 +109,63 @@ pub enum ClientCommand {
 pub fn run(command: ClientCommand) -> Result<(), CliError> {
     match command {
         ClientCommand::Node(noun) => {
-            run_client(noun.connection, |session| Box::pin(node::run(session, noun.verb)))
+            run_on_single_thread(noun.connection, |session| Box::pin(node::run(session, noun.verb)))
         }
-        ClientCommand::Tenants(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Tenants(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(tenants::run(session, noun.verb))
         }),
-        ClientCommand::Destinations(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Destinations(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(destinations::run(session, noun.verb))
         }),
-        ClientCommand::Routes(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Routes(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(routes::run(session, noun.verb))
         }),
-        ClientCommand::EventTypes(noun) => run_client(noun.connection, |session| {
+        ClientCommand::EventTypes(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(event_types::run(session, noun.verb))
         }),
-        ClientCommand::Publish(publish) => run_client(publish.connection, |session| {
+        ClientCommand::Publish(publish) => run_on_single_thread(publish.connection, |session| {
             Box::pin(publish::run(session, publish.options))
         }),
-        ClientCommand::Events(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Events(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(events::run(session, noun.verb))
         }),
-        ClientCommand::Listen(listen) => run_client(listen.connection, |session| {
+        ClientCommand::Listen(listen) => run_on_single_thread(listen.connection, |session| {
             Box::pin(listen::run(session, listen.options))
         }),
-        ClientCommand::Deliveries(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Deliveries(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(deliveries::run(session, noun.verb))
         }),
-        ClientCommand::Attempts(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Attempts(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(attempts::run(session, noun.verb))
         }),
-        ClientCommand::Stats(stats) => run_client(stats.connection, |session| {
+        ClientCommand::Stats(stats) => run_on_single_thread(stats.connection, |session| {
             Box::pin(stats::run(session, stats.options))
         }),
         ClientCommand::Dlq(noun) => {
-            run_client(noun.connection, |session| Box::pin(dlq::run(session, noun.verb)))
+            run_on_single_thread(noun.connection, |session| Box::pin(dlq::run(session, noun.verb)))
         }
-        ClientCommand::Jobs(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Jobs(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(dlq::jobs::run(session, noun.verb))
         }),
-        ClientCommand::Changes(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Changes(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(changes::run(session, noun.verb))
         }),
-        ClientCommand::Kinds(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Kinds(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(kinds::run(session, noun.verb))
         }),
         ClientCommand::Keys(noun) => {
-            run_client(noun.connection, |session| Box::pin(keys::run(session, noun.verb)))
+            run_on_single_thread(noun.connection, |session| Box::pin(keys::run(session, noun.verb)))
         }
-        ClientCommand::Portal(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Portal(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(portal::run(session, noun.verb))
         }),
-        ClientCommand::Issuer(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Issuer(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(issuer::run(session, noun.verb))
         }),
-        ClientCommand::Import(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Import(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(import::run(session, noun.verb))
         }),
-        ClientCommand::Bench(bench) => run_client(bench.connection, |session| {
+        ClientCommand::Bench(bench) => run_on_single_thread(bench.connection, |session| {
             Box::pin(bench::run(session, bench.options))
         }),
     }
@@ -175,7 +175,7 @@ pub fn run(command: ClientCommand) -> Result<(), CliError> {
 pub type CommandFuture<'a> = std::pin::Pin<Box<dyn Future<Output = Result<(), CliError>> + 'a>>;
 
 /// Runs a client command on one thread. Ctrl-C interrupts it at any point.
-pub fn run_client(
+pub fn run_on_single_thread(
     connection: connection_args::ConnectionArgs,
     work: impl for<'a> FnOnce(&'a mut Session) -> CommandFuture<'a>,
 ) -> Result<(), CliError> {
@@ -203,7 +203,7 @@ async fn run_until_interrupted(
         outcome = work(session) => Some(outcome),
         _ = interrupted => None,
     };
-    outcome.unwrap_or_else(|| Err(session.with_pending(CliError::interrupted())))
+    outcome.unwrap_or_else(|| Err(session.add_pending_request_note(CliError::interrupted())))
 }
 
 #[cfg(test)]

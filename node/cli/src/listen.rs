@@ -14,7 +14,7 @@ use pushrail_api::v1::{
 use pushrail_model::ids::{EventId, EventSeq, TenantId};
 use pushrail_model::shard::Partition;
 
-use crate::connection_args::{ConnectionArgs, OutputFormat, TenantFlag, parse_text};
+use crate::connection_args::{ConnectionArgs, OutputFormat, TenantFlag, parse_non_empty};
 use crate::error::CliError;
 use crate::filter_args::parse_time_flag;
 use crate::follow::{self, RetryingCaller};
@@ -52,13 +52,13 @@ pub(crate) struct ListenOptions {
     /// Forward each event as a signed webhook to this URL, such as http://localhost:3000/hook, or to this port on
     /// localhost, such as 3000. Events are sent one at a time and are not retried. The receiver has 20 seconds to
     /// respond, unless you set --timeout. Without this flag, events are only printed
-    #[arg(long, value_name = "URL", value_parser = parse_text)]
+    #[arg(long, value_name = "URL", value_parser = parse_non_empty)]
     forward_to: Option<String>,
     /// Trust any certificate of the receiver, such as a self-signed one. The nodes' certificates are still verified
     #[arg(long, requires = "forward_to")]
     skip_verify: bool,
     /// Only events whose type matches this pattern, such as 'order.*'. Can be repeated
-    #[arg(long = "type", value_name = "PATTERN", value_parser = parse_text)]
+    #[arg(long = "type", value_name = "PATTERN", value_parser = parse_non_empty)]
     event_types: Vec<String>,
     /// Start with events accepted at or after this time, such as 10m (ago) or 08:26 [default: now]
     #[arg(
@@ -69,7 +69,7 @@ pub(crate) struct ListenOptions {
     )]
     since: Option<String>,
     /// Start after the event with this ID, to continue where an earlier `listen` stopped
-    #[arg(long, value_name = "EVENT", value_parser = parse_text)]
+    #[arg(long, value_name = "EVENT", value_parser = parse_non_empty)]
     after: Option<String>,
     /// File with the signing secret (whsec_…), or - for stdin [default: generate a secret and print it]
     #[arg(long, value_name = "FILE", requires = "forward_to")]
@@ -112,10 +112,10 @@ pub(crate) async fn run(session: &Session, args: ListenOptions) -> Result<(), Cl
         },
     };
     listener
-        .start_message()
+        .startup_message()
         .lines()
         .for_each(|line| session.warn(line));
-    let ended = follow::run_until_signal(listener.follow()).await;
+    let ended = follow::run_until_signal(listener.follow_events()).await;
     match ended {
         Ok(()) => {
             session.warn(&listener.resume_hint());
@@ -164,7 +164,7 @@ struct EventListener<'a> {
 }
 
 impl EventListener<'_> {
-    fn start_message(&self) -> String {
+    fn startup_message(&self) -> String {
         let tenant = &self.request.tenant;
         match &self.forwarder {
             None => format!("listening for events of tenant {tenant}; press Ctrl-C to stop"),
@@ -192,7 +192,7 @@ impl EventListener<'_> {
     }
 
     /// Handles events until stdout is closed.
-    async fn follow(&mut self) -> Result<(), CliError> {
+    async fn follow_events(&mut self) -> Result<(), CliError> {
         let mut nodes = RetryingCaller::new(self.session, ACTION);
         loop {
             let request = &self.request;
@@ -234,7 +234,7 @@ impl EventListener<'_> {
     ) -> Result<PipeState, CliError> {
         let times = self.session.times.with_now(Some(SystemTime::now().into()));
         let line = match self.session.format {
-            OutputFormat::Table => line::to_text(&times, event, forwarded),
+            OutputFormat::Table => line::format_event_line(&times, event, forwarded),
             OutputFormat::Json => line::to_json(event, forwarded).to_string(),
             OutputFormat::Name => event.event.clone(),
         };

@@ -74,7 +74,7 @@ async fn drain(session: &Session, selector: NodeSelector, within: Duration) -> R
     let drain = async |client: Client, node| client.drain_node(DrainNodeRequest { node }).await;
     let (client, mut response) = selector.call_node(session, action, drain).await?;
     let node = response.node;
-    session.set_pending(Some(PendingRequest::Drain { node }));
+    session.set_pending_request(Some(PendingRequest::Drain { node }));
     let mut last_printed = None;
     while !response.done {
         if last_printed != Some((response.leader, response.shards_owned)) {
@@ -88,7 +88,7 @@ async fn drain(session: &Session, selector: NodeSelector, within: Duration) -> R
                 response.waits_for
             );
             let error = CliError::new(format!("drain node {node}"), message);
-            return Err(session.with_pending(error.with_exit(ExitKind::TimedOut)));
+            return Err(session.add_pending_request_note(error.with_exit_kind(ExitKind::TimedOut)));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
         match client
@@ -100,10 +100,10 @@ async fn drain(session: &Session, selector: NodeSelector, within: Duration) -> R
             // The drain continues even if a poll fails during a leader change or because the node is busy, so keep
             // polling.
             Err(error) if error.is_transient() && Instant::now() < until => {}
-            Err(error) => return Err(session.with_pending(error)),
+            Err(error) => return Err(session.add_pending_request_note(error)),
         }
     }
-    session.set_pending(None);
+    session.set_pending_request(None);
     print_state(session, node, "drained", true)
 }
 
@@ -117,7 +117,7 @@ fn format_progress(response: &DrainNodeResponse) -> String {
 }
 
 fn print_state(session: &Session, node: u64, state: &str, drained: bool) -> Result<(), CliError> {
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text: format!("node {node} is {state}\n"),
         json: json!({ "node": node, "drained": drained }),
         names: vec![node.to_string()],

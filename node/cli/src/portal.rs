@@ -10,7 +10,7 @@ use pushrail_model::portal::LOGO_BYTES_MAX;
 use serde_json::Value;
 
 use crate::change_args::VersionFlag;
-use crate::connection_args::{ConnectionArgs, ConsistencyFlag, RequestIdFlag, parse_text};
+use crate::connection_args::{ConnectionArgs, ConsistencyFlag, RequestIdFlag, parse_non_empty};
 use crate::error::CliError;
 use crate::free_text::FreeTextParser;
 use crate::input;
@@ -67,7 +67,7 @@ pub(crate) struct UpdateArgs {
     #[arg(long, value_enum, ignore_case = true)]
     theme: Option<ThemeName>,
     /// The destination types that customers can add, separated by commas; the list replaces the previous one
-    #[arg(long, alias = "kind", value_name = "TYPES", value_delimiter = ',', value_parser = parse_text)]
+    #[arg(long, alias = "kind", value_name = "TYPES", value_delimiter = ',', value_parser = parse_non_empty)]
     kinds: Vec<String>,
     /// Let customers add all destination types
     #[arg(long, conflicts_with = "kinds")]
@@ -116,8 +116,8 @@ pub(crate) async fn run(session: &mut Session, command: PortalCommand) -> Result
             let response = session.client.get_portal_settings(request).await;
             let response = response.with_action(|| "show the portal's settings".to_owned())?;
             match (logo, response.image.is_empty()) {
-                (false, _) => session.show_one(response),
-                (true, false) => session.write(&response.image),
+                (false, _) => session.show_resource(response),
+                (true, false) => session.write_stdout(&response.image),
                 (true, true) => Err(CliError::new("show the portal's logo", "no logo is set")),
             }
         }
@@ -127,7 +127,7 @@ pub(crate) async fn run(session: &mut Session, command: PortalCommand) -> Result
 
 async fn update(session: &Session, args: UpdateArgs) -> Result<(), CliError> {
     let action = "update the portal's settings";
-    let logo = args.logo.as_deref().map(input::read).transpose()?;
+    let logo = args.logo.as_deref().map(input::read_file_or_stdin).transpose()?;
     // Check the size here, because the API would not report it clearly. The API treats an empty logo as no change, and
     // rejects an oversized request before it validates the fields.
     if let Some(size) = logo.as_ref().map(Vec::len)
@@ -158,9 +158,9 @@ async fn update(session: &Session, args: UpdateArgs) -> Result<(), CliError> {
         session.client.update_portal_settings(request)
     };
     let response = session
-        .send_change(|| action.to_owned(), &args.request, send)
+        .send_write_request(|| action.to_owned(), &args.request, send)
         .await?;
-    session.show_change(response)
+    session.show_write_result(response)
 }
 
 impl Resource for PortalSettings {

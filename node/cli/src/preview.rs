@@ -10,7 +10,7 @@ use pushrail_api::v1::{
 };
 use pushrail_model::text;
 
-use crate::connection_args::{TenantFlag, parse_text};
+use crate::connection_args::{TenantFlag, parse_non_empty};
 use crate::error::CliError;
 use crate::session::{CommandOutput, ErrorContext as _, Session};
 use crate::{format, input, routes, stdout};
@@ -22,7 +22,7 @@ const NO_EVENT: &str = "no stored event to test with; supply a sample event with
 pub(crate) struct FilterFlags {
     /// JavaScript expression that an event must satisfy, such as 'data.total > 100'. It can use the variables `data`,
     /// `type`, `attributes` and `time`
-    #[arg(long, value_name = "JAVASCRIPT", value_parser = parse_text)]
+    #[arg(long, value_name = "JAVASCRIPT", value_parser = parse_non_empty)]
     filter: Option<String>,
     /// Read the filter from this file
     #[arg(long, value_name = "FILE", value_parser = read_script_file, conflicts_with = "filter")]
@@ -34,7 +34,7 @@ pub(crate) struct FilterFlags {
 
 impl FilterFlags {
     /// Returns the filter's source code, or `None` if no filter flag was given. `--no-filter` gives an empty string.
-    pub(crate) fn source(self) -> Option<String> {
+    pub(crate) fn read_source_code(self) -> Option<String> {
         self.filter
             .or(self.filter_file)
             .or(self.no_filter.then(String::new))
@@ -46,7 +46,7 @@ impl FilterFlags {
 pub(crate) struct TransformFlags {
     /// JavaScript that computes the payload to send: an expression, such as '({id: data.id})', or a function named
     /// `handler`
-    #[arg(long, value_name = "JAVASCRIPT", value_parser = parse_text)]
+    #[arg(long, value_name = "JAVASCRIPT", value_parser = parse_non_empty)]
     transform: Option<String>,
     /// Read the transform from this file
     #[arg(long, value_name = "FILE", value_parser = read_script_file, conflicts_with = "transform")]
@@ -59,7 +59,7 @@ pub(crate) struct TransformFlags {
 impl TransformFlags {
     /// Returns the transform's source code, or `None` if no transform flag was given. `--no-transform` gives an empty
     /// string.
-    pub(crate) fn source(self) -> Option<String> {
+    pub(crate) fn read_source_code(self) -> Option<String> {
         self.transform
             .or(self.transform_file)
             .or(self.no_transform.then(String::new))
@@ -68,7 +68,7 @@ impl TransformFlags {
 
 fn read_script_file(path: &str) -> Result<String, String> {
     let source = fs::read(path).map_err(|error| error.to_string())?;
-    let source = text::decode(source).map_err(|error| error.to_string())?;
+    let source = text::decode_utf8_or_utf16(source).map_err(|error| error.to_string())?;
     if source.trim().is_empty() {
         Err("the file is empty".to_owned())
     } else {
@@ -80,10 +80,10 @@ fn read_script_file(path: &str) -> Result<String, String> {
 #[derive(Debug, Args)]
 struct SampleEventArgs {
     /// Test this stored event [default: the newest event of a matching type]
-    #[arg(long, value_parser = parse_text, conflicts_with = "event_type")]
+    #[arg(long, value_parser = parse_non_empty, conflicts_with = "event_type")]
     event: Option<String>,
     /// Test a sample event of this type instead of a stored event
-    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_non_empty)]
     event_type: Option<String>,
     /// The sample event's payload [default: {}]
     #[arg(long, requires = "event_type")]
@@ -92,7 +92,7 @@ struct SampleEventArgs {
     #[arg(long, value_name = "FILE", requires = "event_type", conflicts_with = "data")]
     data_file: Option<PathBuf>,
     /// The sample event's content type [default: application/json]
-    #[arg(long, value_parser = parse_text, requires = "event_type")]
+    #[arg(long, value_parser = parse_non_empty, requires = "event_type")]
     content_type: Option<String>,
     /// An attribute of the sample event. Can be repeated
     #[arg(long = "attribute", value_name = "NAME=VALUE", value_parser = input::parse_name_value, requires = "event_type")]
@@ -108,7 +108,7 @@ impl SampleEventArgs {
             }));
         };
         let payload = match &self.data_file {
-            Some(path) => input::read(path)?,
+            Some(path) => input::read_file_or_stdin(path)?,
             None => self.data.unwrap_or_else(|| "{}".to_owned()).into_bytes(),
         };
         Ok(Some(SampleEvent {
@@ -125,13 +125,13 @@ impl SampleEventArgs {
 #[derive(Debug, Args)]
 pub(crate) struct TestRouteArgs {
     /// The ID of an existing route. Flags override its pattern and filter for this test
-    #[arg(value_parser = parse_text, required_unless_present_any = ["pattern", "filter", "filter_file"])]
+    #[arg(value_parser = parse_non_empty, required_unless_present_any = ["pattern", "filter", "filter_file"])]
     route: Option<String>,
     #[command(flatten)]
     tenant: TenantFlag,
     /// Pattern of event types, such as 'order.*'. Repeat the flag, or separate several patterns with commas [default:
     /// the route's patterns, or all types]
-    #[arg(long, value_parser = parse_text)]
+    #[arg(long, value_parser = parse_non_empty)]
     pattern: Vec<String>,
     #[command(flatten)]
     filter: FilterFlags,
@@ -143,7 +143,7 @@ pub(crate) struct TestRouteArgs {
 #[derive(Debug, Args)]
 pub(crate) struct PreviewArgs {
     /// The ID of an existing destination. Flags override its transform for this preview
-    #[arg(value_parser = parse_text)]
+    #[arg(value_parser = parse_non_empty)]
     destination: Option<String>,
     #[command(flatten)]
     tenant: TenantFlag,
@@ -159,7 +159,7 @@ pub(crate) async fn test_route(session: &Session, test: TestRouteArgs) -> Result
         route: test.route.unwrap_or_default(),
         pattern: (!test.pattern.is_empty()).then(|| test.pattern.join(",")),
         patterns: Vec::new(),
-        filter: test.filter.source(),
+        filter: test.filter.read_source_code(),
         sample: test.sample.into_proto()?,
     };
     let response = session
@@ -189,7 +189,7 @@ pub(crate) async fn test_route(session: &Session, test: TestRouteArgs) -> Result
         text.push_str("the route is disabled, so it sends no events until you enable it\n");
     }
     routes::print_warnings(session, &response.warnings);
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text,
         json: of(&response),
         names: Vec::new(),
@@ -201,7 +201,7 @@ pub(crate) async fn preview_transform(session: &Session, preview: PreviewArgs) -
     let request = PreviewTransformRequest {
         tenant: preview.tenant.tenant,
         destination: preview.destination.unwrap_or_default(),
-        transform: preview.transform.source(),
+        transform: preview.transform.read_source_code(),
         sample: preview.sample.into_proto()?,
     };
     let response = session
@@ -225,7 +225,7 @@ pub(crate) async fn preview_transform(session: &Session, preview: PreviewArgs) -
             .as_ref()
             .map(|events| format_recent_events(events, "be sent")),
     );
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text,
         json: of(&response),
         names: Vec::new(),
@@ -259,7 +259,7 @@ fn format_request(result: &TransformResult, request: Option<&RequestHead>) -> St
     format!(
         "{}\n{}\n",
         head.concat(),
-        stdout::quote_on_terminal(&String::from_utf8_lossy(&result.payload))
+        stdout::prefix_lines_if_terminal(&String::from_utf8_lossy(&result.payload))
     )
 }
 

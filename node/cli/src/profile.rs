@@ -27,8 +27,8 @@ type Profiles = BTreeMap<String, BTreeMap<String, String>>;
 
 /// Applies the profile that `--profile` or the environment selects. On success, it replaces the process and does not
 /// return.
-pub fn apply(mut args: Vec<OsString>) -> Result<(), CliError> {
-    let named = take_flag(&mut args).or_else(|| std::env::var(VARIABLE).ok());
+pub fn reexec_with_selected_profile(mut args: Vec<OsString>) -> Result<(), CliError> {
+    let named = take_profile_flag(&mut args).or_else(|| std::env::var(VARIABLE).ok());
     let Some(name) = named.filter(|name| !name.is_empty()) else {
         return Ok(());
     };
@@ -40,7 +40,7 @@ pub fn apply(mut args: Vec<OsString>) -> Result<(), CliError> {
     })?;
     let text = std::fs::read_to_string(&path)
         .map_err(|error| usage_error(format!("cannot read {}: {error}", path.display())))?;
-    let variables = profile_variables(&text, &name)
+    let variables = profile_env_variables(&text, &name)
         .map_err(|reason| usage_error(format!("{}: {reason}", path.display())))?;
     let program = std::env::current_exe().map_err(|error| usage_error(error.to_string()))?;
     let mut command = Command::new(program);
@@ -66,7 +66,7 @@ fn profiles_path() -> Option<PathBuf> {
     Some(folder.join("pushrail/profiles.toml"))
 }
 
-fn take_flag(args: &mut Vec<OsString>) -> Option<String> {
+fn take_profile_flag(args: &mut Vec<OsString>) -> Option<String> {
     let flag = "--profile";
     let at = args.iter().position(|arg| {
         let arg = arg.to_string_lossy();
@@ -80,7 +80,7 @@ fn take_flag(args: &mut Vec<OsString>) -> Option<String> {
     }
 }
 
-fn profile_variables(text: &str, name: &str) -> Result<Vec<(&'static str, String)>, String> {
+fn profile_env_variables(text: &str, name: &str) -> Result<Vec<(&'static str, String)>, String> {
     let profiles: Profiles = toml::from_str(text).map_err(|error| error.to_string())?;
     let profile = profiles.get(name).ok_or_else(|| {
         let names: Vec<&str> = profiles.keys().map(String::as_str).collect();
@@ -106,19 +106,19 @@ mod tests {
         let text = "[prod]\nserver = \"https://a:1\"\napi_key = \"prk_x\"\n[test]\ncolour = \"red\"\n";
 
         assert_eq!(
-            profile_variables(text, "prod").unwrap(),
+            profile_env_variables(text, "prod").unwrap(),
             [
                 ("PUSHRAIL_API_KEY", "prk_x".to_owned()),
                 ("PUSHRAIL_SERVER", "https://a:1".to_owned())
             ]
         );
         assert!(
-            profile_variables(text, "test")
+            profile_env_variables(text, "test")
                 .unwrap_err()
                 .contains("test.colour: unknown")
         );
         assert!(
-            profile_variables(text, "x")
+            profile_env_variables(text, "x")
                 .unwrap_err()
                 .contains("available profiles: prod, test")
         );
@@ -129,7 +129,7 @@ mod tests {
         for line in ["p --profile prod tenants list", "p tenants list --profile=prod"] {
             let mut args: Vec<OsString> = line.split(' ').map(OsString::from).collect();
 
-            assert_eq!(take_flag(&mut args).as_deref(), Some("prod"), "{line}");
+            assert_eq!(take_profile_flag(&mut args).as_deref(), Some("prod"), "{line}");
             assert_eq!(args, ["p", "tenants", "list"]);
         }
     }

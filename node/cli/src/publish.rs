@@ -10,7 +10,7 @@ use pushrail_api::event_lines::{self, Defaults, Fault, fits};
 use pushrail_api::v1::{NewEvent, PublishRequest};
 use pushrail_api::{content, random_id};
 
-use crate::connection_args::{ConnectionArgs, parse_text, parse_trimmed};
+use crate::connection_args::{ConnectionArgs, parse_id_or_address, parse_non_empty};
 use crate::error::CliError;
 use crate::free_text::FreeTextParser;
 use crate::publish::details::EventDetailFlags;
@@ -49,12 +49,12 @@ pub(crate) struct PublishOptions {
         long,
         value_name = "TENANT",
         env = "PUSHRAIL_TENANT",
-        value_parser = parse_trimmed,
+        value_parser = parse_id_or_address,
         required_unless_present = "batch_file"
     )]
     tenant: Option<String>,
     /// The event's type, such as order.paid
-    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text, required_unless_present = "batch_file")]
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_non_empty, required_unless_present = "batch_file")]
     event_type: Option<String>,
     /// The payload
     #[arg(long, allow_hyphen_values = true, value_parser = FreeTextParser(StringValueParser::new()))]
@@ -63,12 +63,12 @@ pub(crate) struct PublishOptions {
     #[arg(long, value_name = "FILE")]
     data_file: Option<PathBuf>,
     /// Content type of the payload
-    #[arg(long, default_value = "application/json", value_parser = parse_text)]
+    #[arg(long, default_value = "application/json", value_parser = parse_non_empty)]
     content_type: String,
     /// Key that prevents a duplicate event if you retry. It is remembered for 24 hours by default. With --batch-file, a
     /// line that has no key of its own uses this key followed by the line's number, such as KEY.17. If you omit this
     /// flag, a key is generated, and it is printed if you may need it to retry
-    #[arg(long, value_name = "KEY", allow_hyphen_values = true, value_parser = FreeTextParser(parse_text))]
+    #[arg(long, value_name = "KEY", allow_hyphen_values = true, value_parser = FreeTextParser(parse_non_empty))]
     idempotency_key: Option<String>,
     #[command(flatten)]
     details: EventDetailFlags,
@@ -95,7 +95,7 @@ pub(crate) async fn run(session: &mut Session, args: PublishOptions) -> Result<(
     }
     let payload = match (args.data, &args.data_file) {
         (Some(data), _) => data.into_bytes(),
-        (None, Some(path)) => input::read(path)?,
+        (None, Some(path)) => input::read_file_or_stdin(path)?,
         (None, None) => Vec::new(),
     };
     fits(payload.len()).map_err(|message| CliError::usage("publish", message))?;
@@ -117,7 +117,7 @@ pub(crate) async fn run(session: &mut Session, args: PublishOptions) -> Result<(
     let response = session.client.publish(request).await.with_action(|| action);
     let response = response.map_err(|error| error.with_retry_hint("--idempotency-key", &key))?;
     let receipt = response.receipt.unwrap_or_default();
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text: format_pairs(&[
             ("event", receipt.event.clone()),
             ("deliveries", receipt.deliveries.to_string()),

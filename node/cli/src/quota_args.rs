@@ -47,7 +47,7 @@ pub(crate) fn format_quota(quota: &Quota) -> String {
     let bytes = usize::try_from(quota.bytes_per_second).unwrap_or(usize::MAX);
     let parts = [
         (quota.events_per_second > 0).then(|| format!("{} events per second", quota.events_per_second)),
-        (quota.bytes_per_second > 0).then(|| format!("{} per second", format::bytes(bytes))),
+        (quota.bytes_per_second > 0).then(|| format!("{} per second", format::format_bytes(bytes))),
         (quota.deliveries_waiting > 0).then(|| format!("{} waiting deliveries", quota.deliveries_waiting)),
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();

@@ -50,15 +50,15 @@ pub(crate) trait DetailedResource: Resource {
 
 /// Describes how recent the node's state was when the node served a read.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct StateInfo {
+pub(crate) struct StateFreshness {
     /// The consistency token of the state that was read.
     pub(crate) applied: String,
     /// An upper bound on the state's age.
     pub(crate) age: Option<Duration>,
 }
 
-impl StateInfo {
-    /// Creates a `StateInfo` from the `applied` and `age` fields of a response.
+impl StateFreshness {
+    /// Creates a `StateFreshness` from the `applied` and `age` fields of a response.
     pub(crate) fn new(applied: &str, age: Option<Duration>) -> Self {
         Self {
             applied: applied.to_owned(),
@@ -74,7 +74,7 @@ impl StateInfo {
     }
 
     /// Returns a JSON object that contains `value` under the key `name`, plus the state's token, log index and age.
-    pub(crate) fn wrap_json(&self, name: &str, value: Value) -> Value {
+    pub(crate) fn wrap_in_json_object(&self, name: &str, value: Value) -> Value {
         let mut object = Map::new();
         object.insert(name.to_owned(), value);
         self.add_to_json(&mut object);
@@ -92,9 +92,9 @@ pub(crate) fn token_log_index(token: &str) -> Value {
 pub(crate) trait ListResponse {
     /// The listed resource.
     type Row: Resource;
-    /// Returns the page's rows, the token of the next page, and a `StateInfo` that says how up to date the responding
+    /// Returns the page's rows, the token of the next page, and a `StateFreshness` that says how up to date the responding
     /// node was.
-    fn into_parts(self) -> (Vec<Self::Row>, String, StateInfo);
+    fn into_parts(self) -> (Vec<Self::Row>, String, StateFreshness);
     /// If the page comes from a search that has not finished, returns the timestamp that the search has reached.
     fn searched_to(&self) -> Option<Timestamp> {
         None
@@ -105,8 +105,8 @@ pub(crate) trait ListResponse {
 pub(crate) trait GetResponse {
     /// The resource.
     type Item: DetailedResource;
-    /// Returns the resource, and a `StateInfo` that says how up to date the responding node was.
-    fn into_parts(self) -> (Self::Item, StateInfo);
+    /// Returns the resource, and a `StateFreshness` that says how up to date the responding node was.
+    fn into_parts(self) -> (Self::Item, StateFreshness);
 }
 
 /// The response to an API call that changes a resource. It contains the updated resource.
@@ -121,8 +121,8 @@ macro_rules! impl_list_response {
     ($($answer:ident . $rows:ident: $row:ident $(, $searched_to:ident)?;)*) => {
         $(impl ListResponse for v1::$answer {
             type Row = v1::$row;
-            fn into_parts(self) -> (Vec<v1::$row>, String, StateInfo) {
-                (self.$rows, self.next_page_token, StateInfo { applied: self.applied, age: self.age })
+            fn into_parts(self) -> (Vec<v1::$row>, String, StateFreshness) {
+                (self.$rows, self.next_page_token, StateFreshness { applied: self.applied, age: self.age })
             }
             $(fn searched_to(&self) -> Option<Timestamp> {
                 self.$searched_to
@@ -135,8 +135,8 @@ macro_rules! impl_get_response {
     ($($answer:ident . $one:ident: $thing:ident;)*) => {
         $(impl GetResponse for v1::$answer {
             type Item = v1::$thing;
-            fn into_parts(self) -> (v1::$thing, StateInfo) {
-                let reflected = StateInfo { applied: self.applied, age: self.age };
+            fn into_parts(self) -> (v1::$thing, StateFreshness) {
+                let reflected = StateFreshness { applied: self.applied, age: self.age };
                 (self.$one.unwrap_or_default(), reflected)
             }
         })*
@@ -232,17 +232,17 @@ impl Session {
                 None => break (next, state_info),
             };
         };
-        search.clear();
+        search.clear_progress_line();
         self.show_rows(&found, &state_info)?;
         if search.is_timed_out() {
             return Err(search.timeout_error(action(), found.len()));
         }
-        self.note_state_info(&state_info);
+        self.print_state_freshness(&state_info);
         self.note_more_rows(&next);
         Ok(())
     }
 
-    fn show_rows<R: Resource>(&self, found: &[R], state_info: &StateInfo) -> Result<(), CliError> {
+    fn show_rows<R: Resource>(&self, found: &[R], state_info: &StateFreshness) -> Result<(), CliError> {
         let extra = if self.wide { R::WIDE_HEADERS } else { &[] };
         let optional = if self.wide { &[] } else { R::OPTIONAL_COLUMNS };
         let row = |item: &R| {
@@ -252,9 +252,9 @@ impl Session {
             }
             row
         };
-        self.show(&CommandOutput {
+        self.print_output(&CommandOutput {
             text: format_to_fit(&[R::HEADERS, extra].concat(), optional, found.iter().map(row)),
-            json: state_info.wrap_json(
+            json: state_info.wrap_in_json_object(
                 R::PLURAL,
                 Value::Array(found.iter().map(Resource::to_json).collect()),
             ),
@@ -263,20 +263,20 @@ impl Session {
     }
 
     /// Prints one resource.
-    pub(crate) fn show_one<A: GetResponse>(&self, response: A) -> Result<(), CliError> {
+    pub(crate) fn show_resource<A: GetResponse>(&self, response: A) -> Result<(), CliError> {
         let (item, state_info) = response.into_parts();
-        self.show(&CommandOutput {
+        self.print_output(&CommandOutput {
             text: format_pairs(&item.details(&self.times)),
-            json: state_info.wrap_json(A::Item::SINGULAR, item.to_json()),
+            json: state_info.wrap_in_json_object(A::Item::SINGULAR, item.to_json()),
             names: vec![item.id()],
         })?;
-        self.note_state_info(&state_info);
+        self.print_state_freshness(&state_info);
         Ok(())
     }
 
     /// Makes an API call that changes a resource. The call carries a request ID, so the client can retry it safely.
     /// Errors include the ID, so that the user can retry safely too.
-    pub(crate) async fn send_change<A, F>(
+    pub(crate) async fn send_write_request<A, F>(
         &self,
         action: impl FnOnce() -> String,
         id_flag: &RequestIdFlag,
@@ -292,13 +292,13 @@ impl Session {
     }
 
     /// Prints the result of a change.
-    pub(crate) fn show_change<A: ChangeResponse>(&self, response: A) -> Result<(), CliError> {
-        self.show_change_with(response, &[])
+    pub(crate) fn show_write_result<A: ChangeResponse>(&self, response: A) -> Result<(), CliError> {
+        self.show_write_result_with_fields(response, &[])
     }
 
-    /// Like [`Self::show_change`], but also prints the fields in `more`. Each field is a tuple of its name, its value
+    /// Like [`Self::show_write_result`], but also prints the fields in `more`. Each field is a tuple of its name, its value
     /// for text output, and its value for JSON output.
-    pub(crate) fn show_change_with<A: ChangeResponse>(
+    pub(crate) fn show_write_result_with_fields<A: ChangeResponse>(
         &self,
         response: A,
         more: &[(&'static str, String, Value)],
@@ -313,7 +313,7 @@ impl Session {
         }
         object.insert("token_index".to_owned(), token_log_index(&token));
         object.insert("token".to_owned(), json!(token));
-        self.show(&CommandOutput {
+        self.print_output(&CommandOutput {
             text: format_pairs(&details),
             json: Value::Object(object),
             names: vec![item.id()],
@@ -335,7 +335,7 @@ mod tests {
             index: LogIndex(1234),
         };
 
-        let response = StateInfo::new(&token.to_string(), None).wrap_json("tenant", json!({}));
+        let response = StateFreshness::new(&token.to_string(), None).wrap_in_json_object("tenant", json!({}));
 
         assert_eq!(
             response,

@@ -28,7 +28,7 @@ pub(crate) struct RetentionArgs {
 impl RetentionArgs {
     /// Converts the flags to the API's message. If a flag is omitted, a new tenant gets the default period, and an
     /// existing tenant keeps its current period.
-    pub(crate) fn to_message(&self) -> Retention {
+    pub(crate) fn to_proto(&self) -> Retention {
         let length = |length: Option<Duration>| length.map(times::duration_to_proto);
         Retention {
             attempts: length(self.keep_attempts),
@@ -65,7 +65,7 @@ mod tests {
             ..RetentionArgs::default()
         };
 
-        let message = retention.to_message();
+        let message = retention.to_proto();
 
         assert_eq!(format_retention(&message), "events 3 d");
         assert_eq!(message.attempts, None);

@@ -7,9 +7,9 @@ use pushrail_api::v1::{
 };
 use serde_json::Value;
 
-use crate::change_args::{ConfirmFlag, VersionFlag, linearizable, print_removed};
+use crate::change_args::{ConfirmFlag, VersionFlag, linearizable_consistency, print_removed};
 use crate::connection_args::{
-    ConnectionArgs, ConsistencyFlag, PagingFlags, RequestIdFlag, TenantFlag, parse_text,
+    ConnectionArgs, ConsistencyFlag, PagingFlags, RequestIdFlag, TenantFlag, parse_non_empty,
 };
 use crate::error::CliError;
 use crate::format;
@@ -39,19 +39,19 @@ Examples:
   pushrail routes create --tenant acme --pattern '**' --destination shop --filter 'data.total > 9'")]
     Create {
         /// The route's ID: up to 128 letters, digits, '-', '_' and '.' [default: generated]
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         route: Option<String>,
         #[command(flatten)]
         tenant: TenantFlag,
         /// Pattern of event types, such as order.paid or 'order.*'. A * matches one segment, and ** matches any number
         /// of segments. Repeat the flag, or separate several patterns with commas
-        #[arg(long, required = true, value_parser = parse_text)]
+        #[arg(long, required = true, value_parser = parse_non_empty)]
         pattern: Vec<String>,
         /// Create the route switched off
         #[arg(long)]
         disabled: bool,
         /// The destination's ID
-        #[arg(long, value_parser = parse_text)]
+        #[arg(long, value_parser = parse_non_empty)]
         destination: String,
         #[command(flatten)]
         filter: FilterFlags,
@@ -67,7 +67,7 @@ Examples:
     /// Show a route
     Get {
         /// The route's ID
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         route: String,
         #[command(flatten)]
         tenant: TenantFlag,
@@ -78,16 +78,16 @@ Examples:
     #[command(group(clap::ArgGroup::new("what").required(true).multiple(true).args(["pattern", "destination", "filter", "filter_file", "no_filter"])))]
     Update {
         /// The route's ID
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         route: String,
         #[command(flatten)]
         tenant: TenantFlag,
         /// Pattern of event types, such as order.paid or 'order.*'. A * matches one segment, and ** matches any number
         /// of segments. Repeat the flag, or separate several patterns with commas. Replaces all current patterns
-        #[arg(long, value_parser = parse_text)]
+        #[arg(long, value_parser = parse_non_empty)]
         pattern: Vec<String>,
         /// The destination's ID
-        #[arg(long, value_parser = parse_text)]
+        #[arg(long, value_parser = parse_non_empty)]
         destination: Option<String>,
         #[command(flatten)]
         filter: FilterFlags,
@@ -103,7 +103,7 @@ Examples:
     /// Delete a route. Deliveries that it has already created are still sent
     Delete {
         /// The route's ID
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         route: String,
         #[command(flatten)]
         tenant: TenantFlag,
@@ -119,7 +119,7 @@ Examples:
         #[command(flatten)]
         tenant: TenantFlag,
         /// Only routes to this destination
-        #[arg(long, value_parser = parse_text)]
+        #[arg(long, value_parser = parse_non_empty)]
         destination: Option<String>,
         #[command(flatten)]
         pages: PagingFlags,
@@ -132,7 +132,7 @@ Examples:
 #[derive(Debug, Args)]
 pub(crate) struct ToggleRouteArgs {
     /// The route's ID
-    #[arg(value_parser = parse_text)]
+    #[arg(value_parser = parse_non_empty)]
     route: String,
     #[command(flatten)]
     tenant: TenantFlag,
@@ -165,15 +165,15 @@ pub(crate) async fn run(session: &mut Session, command: RoutesCommand) -> Result
                     route: route.unwrap_or_default(),
                     pattern: pattern.clone(),
                     destination: destination.clone(),
-                    filter: filter.source().unwrap_or_default(),
+                    filter: filter.read_source_code().unwrap_or_default(),
                     patterns: Vec::new(),
                     disabled,
                     request_id,
                 })
             };
-            let response = session.send_change(action, &request, send).await?;
+            let response = session.send_write_request(action, &request, send).await?;
             print_warnings(session, response.route.iter().flat_map(|route| &route.warnings));
-            session.show_change(response)
+            session.show_write_result(response)
         }
         RoutesCommand::Test(test) => preview::test_route(session, test).await,
         RoutesCommand::Get { route, tenant, fresh } => {
@@ -185,7 +185,7 @@ pub(crate) async fn run(session: &mut Session, command: RoutesCommand) -> Result
             let response = client.get_route(request).await;
             let response = response.with_action(|| format!("show route {route}"))?;
             print_warnings(session, response.route.iter().flat_map(|route| &route.warnings));
-            session.show_one(response)
+            session.show_resource(response)
         }
         RoutesCommand::Update {
             route,
@@ -203,7 +203,7 @@ pub(crate) async fn run(session: &mut Session, command: RoutesCommand) -> Result
                 route,
                 pattern: (!pattern.is_empty()).then(|| pattern.join(",")),
                 patterns: pattern,
-                filter: filter.source(),
+                filter: filter.read_source_code(),
                 destination,
                 ..UpdateRouteRequest::default()
             };
@@ -219,7 +219,7 @@ pub(crate) async fn run(session: &mut Session, command: RoutesCommand) -> Result
             request,
         } => {
             let action = format!("delete route {route}");
-            confirm.require(&action)?;
+            confirm.require_yes(&action)?;
             let delete = |request_id| {
                 client.delete_route(DeleteRouteRequest {
                     tenant: tenant.tenant,
@@ -228,7 +228,7 @@ pub(crate) async fn run(session: &mut Session, command: RoutesCommand) -> Result
                     request_id,
                 })
             };
-            let response = session.send_change(|| action, &request, delete).await?;
+            let response = session.send_write_request(|| action, &request, delete).await?;
             print_removed(session, "route", &route, &response.token)
         }
         RoutesCommand::List {
@@ -281,7 +281,7 @@ async fn update(
             let seen = client.get_route(GetRouteRequest {
                 tenant: changes.tenant.clone(),
                 route: route.clone(),
-                consistency: linearizable(),
+                consistency: linearizable_consistency(),
             });
             seen.await.with_action(action)?.route.unwrap_or_default().version
         }
@@ -293,9 +293,9 @@ async fn update(
             ..changes
         })
     };
-    let response = session.send_change(action, request, send).await?;
+    let response = session.send_write_request(action, request, send).await?;
     print_warnings(session, response.route.iter().flat_map(|route| &route.warnings));
-    session.show_change(response)
+    session.show_write_result(response)
 }
 
 /// Prints the warnings about a route's patterns to stderr.

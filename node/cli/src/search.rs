@@ -70,7 +70,7 @@ impl<'a> SearchProgress<'a> {
     }
 
     /// Removes the progress from the terminal.
-    pub(crate) fn clear(&self) {
+    pub(crate) fn clear_progress_line(&self) {
         if self.has_printed {
             drop(write!(io::stderr().lock(), "\r\x1b[K"));
         }
@@ -83,9 +83,9 @@ impl<'a> SearchProgress<'a> {
 
     /// Returns the error for a search that timed out.
     pub(crate) fn timeout_error(&self, action: String, found: usize) -> CliError {
-        let found = format!("{} found so far", format::pluralize(found, "row", "rows"));
+        let found = format!("{} found so far", format::count_with_noun(found, "row", "rows"));
         CliError::new(action, "the search timed out before it was complete")
-            .with_exit(ExitKind::TimedOut)
+            .with_exit_kind(ExitKind::TimedOut)
             .with_notes(self.position_text().into_iter().chain([found]))
             .with_suggested_command("the same command with a longer --timeout, or with --since and --until")
     }

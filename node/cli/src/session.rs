@@ -13,7 +13,7 @@ use crate::connection_args::{ConnectionArgs, OutputFormat};
 use crate::error::CliError;
 use crate::format;
 use crate::pending::PendingRequest;
-use crate::resource::StateInfo;
+use crate::resource::StateFreshness;
 use crate::stdout;
 use crate::times::{self, TimeFormatter};
 
@@ -80,7 +80,7 @@ impl Session {
 
     /// Records which request may still take effect if the command ends early. `None` means that there is no such
     /// request.
-    pub(crate) fn set_pending(&self, pending: Option<PendingRequest>) {
+    pub(crate) fn set_pending_request(&self, pending: Option<PendingRequest>) {
         self.pending.replace(pending);
     }
 
@@ -88,7 +88,7 @@ impl Session {
     /// to `value`.
     pub(crate) fn set_pending_write(&self, flag: &'static str, value: &str) {
         let value = value.to_owned();
-        self.set_pending(Some(PendingRequest::Write { flag, value }));
+        self.set_pending_request(Some(PendingRequest::Write { flag, value }));
     }
 
     /// With `-o name`, which prints only IDs, returns advice on how to see the full result of the pending write.
@@ -103,7 +103,7 @@ impl Session {
     }
 
     /// Adds a note about the pending request, if there is one, to the error of a command that ends early.
-    pub(crate) fn with_pending(&self, error: CliError) -> CliError {
+    pub(crate) fn add_pending_request_note(&self, error: CliError) -> CliError {
         match &*self.pending.borrow() {
             Some(pending) => pending.annotate_error(error),
             None => error,
@@ -111,14 +111,14 @@ impl Session {
     }
 
     /// Prints a command's result to stdout, in the selected output format.
-    pub fn show(&self, output: &CommandOutput) -> Result<(), CliError> {
+    pub fn print_output(&self, output: &CommandOutput) -> Result<(), CliError> {
         match self.format {
             // Escape control characters, because the text may contain untrusted data from customers.
-            OutputFormat::Table => self.write(format::escape_controls(&output.text).as_bytes()),
+            OutputFormat::Table => self.write_stdout(format::escape_controls(&output.text).as_bytes()),
             OutputFormat::Json => {
                 let text = serde_json::to_string_pretty(&output.json)
                     .map_err(|error| CliError::new("print JSON", error.to_string()))?;
-                self.write(format!("{text}\n").as_bytes())
+                self.write_stdout(format!("{text}\n").as_bytes())
             }
             OutputFormat::Name => {
                 let lines: String = output
@@ -126,14 +126,14 @@ impl Session {
                     .iter()
                     .map(|name| format::escape_to_one_line(name) + "\n")
                     .collect();
-                self.write(lines.as_bytes())
+                self.write_stdout(lines.as_bytes())
             }
         }
     }
 
     /// Writes bytes to stdout. Control characters are escaped only if stdout is a terminal.
-    pub fn write(&self, bytes: &[u8]) -> Result<(), CliError> {
-        write(bytes).map_err(|error| self.with_pending(error))
+    pub fn write_stdout(&self, bytes: &[u8]) -> Result<(), CliError> {
+        write_stdout(bytes).map_err(|error| self.add_pending_request_note(error))
     }
 
     /// Prints a note to stderr if the output format is `table`, and does nothing otherwise.
@@ -162,8 +162,8 @@ impl Session {
     }
 
     /// Prints a note with the log index and the age of the state from which the node served a read.
-    pub(crate) fn note_state_info(&self, state_info: &StateInfo) {
-        self.print_note(&format_state_info(state_info));
+    pub(crate) fn print_state_freshness(&self, state_info: &StateFreshness) {
+        self.print_note(&format_state_freshness(state_info));
     }
 }
 
@@ -174,7 +174,7 @@ fn load_trust_roots(path: &str) -> Result<Trust, CliError> {
 }
 
 /// Writes bytes to stdout without a `Session`, so that commands that contact no node can use it too.
-pub fn write(bytes: &[u8]) -> Result<(), CliError> {
+pub fn write_stdout(bytes: &[u8]) -> Result<(), CliError> {
     stdout::write(bytes).map(drop)
 }
 
@@ -190,7 +190,7 @@ impl<T> ErrorContext<T> for Result<T, ClientError> {
     }
 }
 
-fn format_state_info(state_info: &StateInfo) -> String {
+fn format_state_freshness(state_info: &StateFreshness) -> String {
     let applied = &state_info.applied;
     let index = applied
         .parse::<ConsistencyToken>()
@@ -222,7 +222,7 @@ mod tests {
             nanos: 200_000_000,
         };
 
-        let text = format_state_info(&StateInfo::new(&token.to_string(), Some(age)));
+        let text = format_state_freshness(&StateFreshness::new(&token.to_string(), Some(age)));
 
         assert_eq!(text, format!("as of index 1234, at most 0.2 s old ({token})"));
     }

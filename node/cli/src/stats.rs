@@ -6,10 +6,10 @@ use clap::Args;
 use pushrail_api::json::of;
 use pushrail_api::v1::{GetStatsRequest, StatsGroup, StatsRow};
 
-use crate::connection_args::{ConnectionArgs, ConsistencyFlag, parse_text, parse_trimmed};
+use crate::connection_args::{ConnectionArgs, ConsistencyFlag, parse_id_or_address, parse_non_empty};
 use crate::error::CliError;
 use crate::filter_args::{group, parse_time_flag};
-use crate::resource::StateInfo;
+use crate::resource::StateFreshness;
 use crate::session::{CommandOutput, ErrorContext as _, Session};
 use crate::table::format_to_fit;
 use crate::times;
@@ -31,13 +31,13 @@ pub struct StatsArgs {
 #[derive(Debug, Args)]
 pub(crate) struct StatsOptions {
     /// Only this tenant
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_id_or_address)]
     tenant: Option<String>,
     /// Only this destination of the tenant
-    #[arg(long, value_parser = parse_text, requires = "tenant")]
+    #[arg(long, value_parser = parse_non_empty, requires = "tenant")]
     destination: Option<String>,
     /// Only destinations of this type, such as webhook
-    #[arg(long, value_parser = parse_text)]
+    #[arg(long, value_parser = parse_non_empty)]
     kind: Option<String>,
     /// Show one row per tenant, destination or destination type (kind)
     #[arg(long, value_parser = group())]
@@ -88,12 +88,12 @@ pub(crate) async fn run(session: &Session, args: StatsOptions) -> Result<(), Cli
         let (heads, rows) = build_table(session, &response.rows);
         shown = format!("{shown}\n{}", format_to_fit(&heads, optional, rows));
     }
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text: shown,
         json: of(&response),
         names: Vec::new(),
     })?;
-    session.note_state_info(&StateInfo::new(&response.applied, response.age));
+    session.print_state_freshness(&StateFreshness::new(&response.applied, response.age));
     Ok(())
 }
 

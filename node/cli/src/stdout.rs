@@ -37,7 +37,7 @@ pub(crate) fn is_terminal() -> bool {
 }
 
 /// On a terminal, prefixes each line of a payload with `| `, so that a payload cannot imitate the command's own output.
-pub(crate) fn quote_on_terminal(payload: &str) -> String {
+pub(crate) fn prefix_lines_if_terminal(payload: &str) -> String {
     if is_terminal() {
         format!("| {}", payload.replace('\n', "\n| "))
     } else {

@@ -12,8 +12,8 @@ use pushrail_api::v1::{
 };
 use serde_json::{Value, json};
 
-use crate::change_args::{ConfirmFlag, VersionFlag, linearizable};
-use crate::connection_args::{ConnectionArgs, ConsistencyFlag, PagingFlags, RequestIdFlag, parse_text};
+use crate::change_args::{ConfirmFlag, VersionFlag, linearizable_consistency};
+use crate::connection_args::{ConnectionArgs, ConsistencyFlag, PagingFlags, RequestIdFlag, parse_non_empty};
 use crate::error::CliError;
 use crate::expunge;
 use crate::free_text::FreeTextParser;
@@ -44,7 +44,7 @@ Examples:
   pushrail tenants create globex --description 'Globex Ltd' --keep-events 7d")]
     Create {
         /// The tenant's ID: up to 128 letters, digits, '-', '_' and '.' [default: generated]
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         tenant: Option<String>,
         /// If the tenant exists, show it unchanged instead of failing
         #[arg(long, requires = "tenant")]
@@ -59,7 +59,7 @@ Examples:
         #[command(flatten)]
         quota: QuotaArgs,
         /// Encrypt the payloads of new events with this public key (age1…) for the age encryption tool. Can be repeated
-        #[arg(long = "recipient", value_name = "RECIPIENT", value_parser = parse_text)]
+        #[arg(long = "recipient", value_name = "RECIPIENT", value_parser = parse_non_empty)]
         recipients: Vec<String>,
         #[command(flatten)]
         request: RequestIdFlag,
@@ -67,7 +67,7 @@ Examples:
     /// Show a tenant
     Get {
         /// The tenant's ID
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         tenant: String,
         #[command(flatten)]
         fresh: ConsistencyFlag,
@@ -75,7 +75,7 @@ Examples:
     /// Update a tenant. If you shorten a retention period, older data is deleted within an hour
     Update {
         /// The tenant's ID
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         tenant: String,
         #[command(flatten)]
         names: NameArgs,
@@ -88,7 +88,7 @@ Examples:
         quota: QuotaArgs,
         /// Encrypt the payloads of new events with this public key (age1…) for the age encryption tool. Can be
         /// repeated. The keys replace all previous ones
-        #[arg(long = "recipient", value_name = "RECIPIENT", value_parser = parse_text)]
+        #[arg(long = "recipient", value_name = "RECIPIENT", value_parser = parse_non_empty)]
         recipients: Vec<String>,
         /// Stop encrypting the payloads of new events
         #[arg(long, conflicts_with = "recipients")]
@@ -110,7 +110,7 @@ Examples:
     /// Erase the payloads of all of a tenant's events, and discard their scheduled deliveries and dead letters
     Expunge {
         /// The tenant's ID. It can be the ID of a deleted tenant
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         tenant: String,
         #[command(flatten)]
         confirm: ConfirmFlag,
@@ -185,7 +185,7 @@ pub(crate) async fn run(session: &mut Session, command: TenantsCommand) -> Resul
                     tenant: tenant.clone(),
                     description,
                     request_id,
-                    retention: Some(retention.to_message()),
+                    retention: Some(retention.to_proto()),
                     quota: quota.apply_to(None),
                     labels: names.merge_labels(BTreeMap::new()),
                     display_name: names.display_name.clone().unwrap_or_default(),
@@ -193,12 +193,12 @@ pub(crate) async fn run(session: &mut Session, command: TenantsCommand) -> Resul
                     recipients,
                 })
             };
-            let response = session.send_change(action, &request, send).await?;
+            let response = session.send_write_request(action, &request, send).await?;
             if !response.existed {
                 names.warn_if_ignored(session, response.tenant.as_ref());
             }
             if !if_not_exists {
-                return session.show_change(response);
+                return session.show_write_result(response);
             }
             let existed = if response.existed {
                 "yes, so nothing was changed"
@@ -206,7 +206,7 @@ pub(crate) async fn run(session: &mut Session, command: TenantsCommand) -> Resul
                 "no"
             };
             let existed = ("existed", existed.to_owned(), json!(response.existed));
-            session.show_change_with(response, &[existed])
+            session.show_write_result_with_fields(response, &[existed])
         }
         TenantsCommand::Get { tenant, fresh } => {
             let request = GetTenantRequest {
@@ -214,7 +214,7 @@ pub(crate) async fn run(session: &mut Session, command: TenantsCommand) -> Resul
                 consistency: Some(fresh.consistency),
             };
             let response = client.get_tenant(request).await;
-            session.show_one(response.with_action(|| format!("show tenant {tenant}"))?)
+            session.show_resource(response.with_action(|| format!("show tenant {tenant}"))?)
         }
         TenantsCommand::Update {
             tenant,
@@ -231,7 +231,7 @@ pub(crate) async fn run(session: &mut Session, command: TenantsCommand) -> Resul
             let action = || format!("update tenant {tenant}");
             let seen = client.get_tenant(GetTenantRequest {
                 tenant: tenant.clone(),
-                consistency: linearizable(),
+                consistency: linearizable_consistency(),
             });
             let seen = seen.await.with_action(action)?.tenant.unwrap_or_default();
             let update = |request_id| {
@@ -239,7 +239,7 @@ pub(crate) async fn run(session: &mut Session, command: TenantsCommand) -> Resul
                     tenant: tenant.clone(),
                     version: version.version.unwrap_or(seen.version),
                     description,
-                    retention: Some(retention.to_message()),
+                    retention: Some(retention.to_proto()),
                     retention_reset: keep_defaults,
                     quota: quota.apply_to(seen.quota),
                     labels: names.merge_labels(seen.labels.clone()),
@@ -249,9 +249,9 @@ pub(crate) async fn run(session: &mut Session, command: TenantsCommand) -> Resul
                     request_id,
                 })
             };
-            let response = session.send_change(action, &request, update).await?;
+            let response = session.send_write_request(action, &request, update).await?;
             names.warn_if_ignored(session, response.tenant.as_ref());
-            session.show_change(response)
+            session.show_write_result(response)
         }
         TenantsCommand::Delete(args) => delete::run(session, args).await,
         TenantsCommand::Expunge {

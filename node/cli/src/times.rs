@@ -53,7 +53,7 @@ impl TimeFormatter {
     }
 
     /// Formats a time without its UTC offset, for a narrow table.
-    pub(crate) fn format_short(&self, timestamp: Option<prost_types::Timestamp>) -> String {
+    pub(crate) fn format_without_offset(&self, timestamp: Option<prost_types::Timestamp>) -> String {
         let full = self.format_time(timestamp);
         full.rsplit_once(' ')
             .map_or(full.clone(), |(brief, _)| brief.to_owned())

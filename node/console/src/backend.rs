@@ -41,7 +41,7 @@ pub struct PortalLinkOptions {
 }
 
 /// A single sign-on that has been started.
-pub struct SignOnStart {
+pub struct StartedSignOn {
     /// The provider's page to which the browser is sent.
     pub url: String,
     /// The encrypted state of the sign-in, which the browser must keep until it returns.
@@ -50,7 +50,7 @@ pub struct SignOnStart {
 
 /// The request with which the browser returns from the sign-on provider. Missing parameters are empty.
 pub struct SignOnCallback<'a> {
-    /// The browser's values for [`SignOnStart::cookie`].
+    /// The browser's values for [`StartedSignOn::cookie`].
     pub cookies: &'a [String],
     /// The `state` parameter.
     pub state: &'a str,
@@ -63,7 +63,7 @@ pub struct SignOnCallback<'a> {
 }
 
 /// A single sign-on that has succeeded.
-pub struct SignOnFinish {
+pub struct CompletedSignOn {
     /// The session's token.
     pub token: String,
     /// The console page that the visitor asked for at the start.
@@ -102,14 +102,14 @@ pub trait Backend: Send + Sync {
     fn sign_on_url(&self) -> Option<String>;
 
     /// Starts a single sign-on that leads to the console page `next`.
-    async fn start_sign_on(&self, next: &str) -> Result<SignOnStart, Status>;
+    async fn start_sign_on(&self, next: &str) -> Result<StartedSignOn, Status>;
 
     /// Exchanges the sign-on provider's response for a session token.
     async fn finish_sign_on(
         &self,
         callback: &SignOnCallback<'_>,
         from: &Parts,
-    ) -> Result<SignOnFinish, Status>;
+    ) -> Result<CompletedSignOn, Status>;
 
     /// Exchanges a portal link's token for a session. Returns `None` if the link is invalid or has expired. If `in_tab`
     /// is true, the session is for a separate browser tab: its pages cannot be embedded, and they show the navigation.

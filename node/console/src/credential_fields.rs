@@ -29,7 +29,7 @@ pub(super) fn build_inputs(fields: &[KindField], suffix: &str) -> Vec<Field> {
 
 /// Returns the fields that the form changes. A field is removed by setting it to its default.
 pub(super) fn read_changes(fields: &[KindField], form: &Params) -> Result<JsonObject, Status> {
-    let mut object = kind_fields::read_form("credential", fields, form)?;
+    let mut object = kind_fields::form_values_to_json("credential", fields, form)?;
     for field in fields {
         let is_removed = removal_checkbox_name(field).is_some_and(|name| form.has(&name));
         if is_removed

@@ -26,7 +26,7 @@ const SECRET_MARKERS: [&str; 10] = [
 
 /// Shows a submitted form again. If a field may contain a secret, the form shows its `stored` value instead of the
 /// value that the visitor typed.
-pub(super) fn redisplay_form(
+pub(super) fn redisplay_form_without_secrets(
     mut form: Form,
     kind: &Kind,
     entered: &Params,
@@ -60,7 +60,11 @@ pub(super) fn strip_secrets(kind: &Kind, entered: &Params, stored: &Params) -> (
 }
 
 /// Rejects a private key that was typed into a setting, for example by pasting a file with a certificate and its key.
-pub(super) fn check_settings(kind: &Kind, entered: &Params, stored: &Params) -> Result<(), Status> {
+pub(super) fn reject_private_key_in_settings(
+    kind: &Kind,
+    entered: &Params,
+    stored: &Params,
+) -> Result<(), Status> {
     for field in &kind.settings {
         let name = format!("settings.{}", field.name);
         let value = entered.get(&name);

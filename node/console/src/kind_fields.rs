@@ -60,14 +60,14 @@ pub(super) fn to_form_value(value: &Value) -> String {
 
 /// Removes the settings that the cluster does not offer at the moment. A setting in `stored` is kept, so that a
 /// destination can stop using it.
-pub(super) fn drop_unavailable(kind: &mut Kind, stored: &JsonObject) {
+pub(super) fn drop_unavailable_settings(kind: &mut Kind, stored: &JsonObject) {
     kind.settings
         .retain(|field| !field.unavailable || stored.contains_key(&field.name));
 }
 
 /// Builds a destination type's form fields in two groups: main and advanced. Required fields come first in the main
 /// group.
-pub(super) fn build_main_and_advanced(
+pub(super) fn build_main_and_advanced_inputs(
     kind: &Kind,
     prefix: &str,
     fields: &[KindField],
@@ -110,7 +110,7 @@ pub(super) fn build_inputs(prefix: &str, fields: &[KindField]) -> Vec<Field> {
             | FieldType::Unspecified => InputControl::Text,
         };
         let mut input = Field::new(&path, &label_from_path(&path), control)
-            .with_hint(&hint(field))
+            .with_hint(&field_help_text(field))
             .with_placeholder(&field.default_value);
         input.is_required = field.presence() == Presence::Required;
         inputs.push(input);
@@ -128,7 +128,7 @@ fn label_from_path(path: &str) -> String {
 }
 
 /// Returns a field's example. For an account, it is the name that the setup steps create while the field is empty.
-pub(super) fn example(field: &KindField) -> String {
+pub(super) fn example_value(field: &KindField) -> String {
     match field.name.as_str() {
         "user" | "role" if field.example.eq_ignore_ascii_case("pushrail") => "event_writer".to_owned(),
         "client_email" => field.example.replace("pushrail@", "event-writer@"),
@@ -136,7 +136,7 @@ pub(super) fn example(field: &KindField) -> String {
     }
 }
 
-fn hint(field: &KindField) -> String {
+fn field_help_text(field: &KindField) -> String {
     let has_example = !field.example.is_empty()
         && !matches!(
             field.r#type(),
@@ -144,18 +144,22 @@ fn hint(field: &KindField) -> String {
         );
     match (field.presence(), has_example) {
         (Presence::Made, _) => format!("{} Leave it empty to generate one.", field.description),
-        (_, true) => format!("{} Example: `{}`", field.description, example(field)),
+        (_, true) => format!("{} Example: `{}`", field.description, example_value(field)),
         (_, false) => field.description.clone(),
     }
 }
 
 /// Converts the submitted values of these fields to a JSON object. Empty fields are omitted.
-pub(super) fn read_form(prefix: &str, fields: &[KindField], form: &Params) -> Result<JsonObject, Status> {
+pub(super) fn form_values_to_json(
+    prefix: &str,
+    fields: &[KindField],
+    form: &Params,
+) -> Result<JsonObject, Status> {
     let mut object = JsonObject::new();
     for field in fields {
         let path = format!("{prefix}.{}", field.name);
         let value = match (field.r#type(), form.get(&path)) {
-            (FieldType::Group, _) => Some(read_form(&path, &field.fields, form)?)
+            (FieldType::Group, _) => Some(form_values_to_json(&path, &field.fields, form)?)
                 .filter(|group| !group.is_empty())
                 .map(Value::Object),
             (_, "") => None,
@@ -202,8 +206,8 @@ pub(super) fn changed_settings(
 ) -> Result<JsonObject, Status> {
     let mut untouched = Params::default();
     fill_form("settings", fields, stored, &mut untouched);
-    let before = read_form("settings", fields, &untouched)?;
-    let after = read_form("settings", fields, form)?;
+    let before = form_values_to_json("settings", fields, &untouched)?;
+    let after = form_values_to_json("settings", fields, form)?;
     let changed = fields
         .iter()
         .map(|field| &field.name)

@@ -82,7 +82,7 @@ async fn handle_request(State(console): State<Console>, request: Request) -> Res
     if !matches!(outcome, Ok(PageReply::Raw(_))) {
         request.account = layout::load_account_name(&request).await;
     }
-    let mut response = page_layout::respond(&request, outcome);
+    let mut response = page_layout::respond_with_layout(&request, outcome);
     browser_security::add_security_headers(response.headers_mut(), &request.ancestors);
     response
 }
@@ -120,12 +120,14 @@ async fn dispatch(request: &mut ConsoleRequest, body: Body) -> PageResult {
     }
     match path.as_slice() {
         ["sign-in"] => return session::sign_in(request),
-        ["sign-on"] if !request.is_post() => return sign_on::start(request).await,
-        ["sign-on", "callback"] if !request.is_post() => return sign_on::finish(request).await,
+        ["sign-on"] if !request.is_post() => return sign_on::redirect_to_provider(request).await,
+        ["sign-on", "callback"] if !request.is_post() => {
+            return sign_on::handle_provider_callback(request).await;
+        }
         ["sign-out"] if request.is_post() => return session::sign_out(request),
         ["t", _, "sign-out"] if request.is_post() => return session::leave_portal(request),
-        ["enter"] => return entry::open_link(request),
-        ["t", _, "enter"] => return entry::confirm_cookie(request),
+        ["enter"] => return entry::redeem_portal_link(request),
+        ["t", _, "enter"] => return entry::continue_if_cookie_stored(request),
         _ if is_open => return Err(Status::not_found("this page does not exist")),
         _ => {}
     }

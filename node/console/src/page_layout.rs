@@ -105,7 +105,7 @@ struct ErrorPage {
 }
 
 /// Wraps a page or an error in the layout.
-pub(super) fn respond(request: &ConsoleRequest, outcome: PageResult) -> Response {
+pub(super) fn respond_with_layout(request: &ConsoleRequest, outcome: PageResult) -> Response {
     let (title, html, status) = match outcome {
         Ok(PageReply::Raw(response)) => return response,
         Ok(PageReply::Page { title, html, status }) => (title, html, status),

@@ -42,25 +42,27 @@ pub(super) fn find_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) ->
         [] | ["t", _] => Some(tenants::redirect_home(request).boxed()),
         ["tenants"] => Some(tenants::list(request).boxed()),
         ["portal"] => Some(portal_settings::edit(request).boxed()),
-        ["t", _, "catalogue", kind, ..] if !request.is_post() && !request.offers_kind(kind) => None,
+        ["t", _, "catalogue", kind, ..] if !request.is_post() && !request.allows_destination_kind(kind) => {
+            None
+        }
         ["cluster"] => Some(cluster::show(request).boxed()),
-        ["t", _, rest @ ..] if !request.tenant.is_empty() => form_handler(request, rest).or_else(|| {
+        ["t", _, rest @ ..] if !request.tenant.is_empty() => find_form_handler(request, rest).or_else(|| {
             if request.is_post() {
-                action_handler(request, rest)
+                find_action_handler(request, rest)
             } else {
-                view_handler(request, rest)
+                find_view_handler(request, rest)
             }
         }),
         _ => None,
     }
 }
 
-fn view_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) -> Option<PageFuture<'a>> {
+fn find_view_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) -> Option<PageFuture<'a>> {
     Some(match *path {
         ["live"] => live::show(request).boxed(),
-        ["live", "rows"] => live::rows_fragment(request).boxed(),
-        ["live", "figures"] => live::metrics_fragment(request).boxed(),
-        ["waiting"] => events::list_waiting(request).boxed(),
+        ["live", "rows"] => live::render_attempt_rows_fragment(request).boxed(),
+        ["live", "figures"] => live::render_metrics_fragment(request).boxed(),
+        ["waiting"] => events::list_waiting_deliveries(request).boxed(),
         ["events"] => search::list(request).boxed(),
         ["events", id] => event::show(request, id).boxed(),
         ["events", id, "curl"] => event::show_curl_command(request, id).boxed(),
@@ -73,7 +75,7 @@ fn view_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) -> Option<Pag
         ["recover"] => recover::show(request).boxed(),
         ["backfill"] => backfill::show(request).boxed(),
         ["replay"] => replay::show(request).boxed(),
-        ["replay", "counts"] => replay::counts_json(request).boxed(),
+        ["replay", "counts"] => replay::serve_histogram_counts(request).boxed(),
         ["jobs", id] => jobs::show(request, id).boxed(),
         ["changes"] => changes::list(request).boxed(),
         _ => return None,
@@ -81,9 +83,9 @@ fn view_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) -> Option<Pag
 }
 
 /// Returns a handler that shows a form on GET and processes it on POST.
-fn form_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) -> Option<PageFuture<'a>> {
+fn find_form_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) -> Option<PageFuture<'a>> {
     Some(match *path {
-        ["catalogue", kind] => add::handle(request, kind).boxed(),
+        ["catalogue", kind] => add::handle_add_destination_form(request, kind).boxed(),
         ["destinations", id, "edit"] => destination_edit::edit(request, id).boxed(),
         ["destinations", id, "rotate"] => credential::rotate(request, id).boxed(),
         ["destinations", id, "route"] => route::add(request, id).boxed(),
@@ -92,12 +94,12 @@ fn form_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) -> Option<Pag
     })
 }
 
-fn action_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) -> Option<PageFuture<'a>> {
+fn find_action_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) -> Option<PageFuture<'a>> {
     Some(match *path {
         ["events", id, "replay"] => event::replay(request, id).boxed(),
         ["events", id, "retry"] => event::retry_now(request, id).boxed(),
-        ["catalogue", kind, "setup"] => setup::steps_fragment(request, kind).boxed(),
-        ["event-types", _] => event_types::send_test(request).boxed(),
+        ["catalogue", kind, "setup"] => setup::render_steps_fragment(request, kind).boxed(),
+        ["event-types", _] => event_types::redirect_to_destination_test(request).boxed(),
         ["destinations", id] => destination::handle_action(request, id).boxed(),
         ["dead-letters"] => dead_letters::start_job(request).boxed(),
         ["recover"] => recover::start(request).boxed(),

@@ -72,30 +72,30 @@ impl ConsoleRequest {
 
     /// Calls the API for the page's tenant. If the URL has an `applied` parameter, as it does after a change, reads use
     /// it as their consistency token so that they include the change.
-    pub(super) async fn call<C: ApiCall>(&self, request: C) -> Result<C::Response, Status> {
-        self.call_with_credential(request, String::new()).await
+    pub(super) async fn call_api<C: ApiCall>(&self, request: C) -> Result<C::Response, Status> {
+        self.call_api_with_credential(request, String::new()).await
     }
 
     /// Like `call`, but also passes the credential fields that were entered with a destination update.
-    pub(super) async fn call_with_credential<C: ApiCall>(
+    pub(super) async fn call_api_with_credential<C: ApiCall>(
         &self,
         request: C,
         credential: String,
     ) -> Result<C::Response, Status> {
-        self.send(&self.tenant, request, credential).await
+        self.send_api_call(&self.tenant, request, credential).await
     }
 
     /// Like `call`, but for the given tenant instead of the page's tenant. An empty `tenant` means none. The node still
     /// authorizes the call.
-    pub(super) async fn call_for_tenant<C: ApiCall>(
+    pub(super) async fn call_api_for_tenant<C: ApiCall>(
         &self,
         tenant: &str,
         request: C,
     ) -> Result<C::Response, Status> {
-        self.send(tenant, request, String::new()).await
+        self.send_api_call(tenant, request, String::new()).await
     }
 
-    async fn send<C: ApiCall>(
+    async fn send_api_call<C: ApiCall>(
         &self,
         tenant: &str,
         mut request: C,
@@ -144,18 +144,18 @@ impl ConsoleRequest {
     }
 
     /// Returns whether the visitor may add destinations of this type. The node enforces this too.
-    pub(super) fn offers_kind(&self, kind: &str) -> bool {
+    pub(super) fn allows_destination_kind(&self, kind: &str) -> bool {
         let kinds = self.portal.as_ref().map_or(&[][..], |portal| &portal.kinds);
         kinds.is_empty() || kinds.iter().any(|offered| offered == kind)
     }
 
     /// Returns whether the visitor may add and change filters. The node enforces this too.
-    pub(super) fn offers_filters(&self) -> bool {
+    pub(super) fn allows_filters(&self) -> bool {
         self.portal.as_ref().is_none_or(|portal| portal.filters)
     }
 
     /// Returns whether the visitor may add and change transforms. The node enforces this too.
-    pub(super) fn offers_transforms(&self) -> bool {
+    pub(super) fn allows_transforms(&self) -> bool {
         self.portal.as_ref().is_none_or(|portal| portal.transforms)
     }
 

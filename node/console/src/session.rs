@@ -70,7 +70,7 @@ pub(super) fn handle_unauthenticated(request: &mut ConsoleRequest) -> PageResult
         &[("next", target.map_or("", |target| target.as_str()))],
     );
     if !tokens.is_empty() || may_be_customer(request) {
-        entry::show_ended_with_sign_in(request, &tokens, &sign_in)
+        entry::show_session_ended_with_link(request, &tokens, &sign_in)
     } else {
         page_layout::redirect(&sign_in)
     }
@@ -92,7 +92,7 @@ fn may_be_customer(request: &ConsoleRequest) -> bool {
 
 /// Shows the sign-in form, and exchanges the submitted API key for a session.
 pub(super) fn sign_in(request: &ConsoleRequest) -> PageResult {
-    let next = next_page(request);
+    let next = page_after_sign_in(request);
     if !request.console.backend.requires_key() {
         return page_layout::redirect(next);
     }
@@ -119,7 +119,7 @@ pub(super) fn sign_in(request: &ConsoleRequest) -> PageResult {
     let key = Field::new("key", "API key", InputControl::Key).required();
     let key = key.with_hint("An administrator can create a key with `pushrail keys create`.");
     let mut form = Form::new("Sign in to Pushrail", "Sign in")
-        .with_hidden("next", next)
+        .with_hidden_field("next", next)
         .with_section("", vec![key]);
     if let Some(url) = request.console.backend.sign_on_url() {
         form.sign_on = build_url(&url, &[("next", next)]);
@@ -128,7 +128,7 @@ pub(super) fn sign_in(request: &ConsoleRequest) -> PageResult {
 }
 
 /// Returns the page to open after a sign-in. It is always a page of the console, whatever the request asks for.
-pub(super) fn next_page(request: &ConsoleRequest) -> &str {
+pub(super) fn page_after_sign_in(request: &ConsoleRequest) -> &str {
     let next = request.params.get("next");
     let is_ours = next.starts_with("/console/") && next.bytes().all(|byte| byte.is_ascii_graphic());
     if is_ours { next } else { "/console" }
@@ -157,7 +157,7 @@ pub(super) fn leave_portal(request: &mut ConsoleRequest) -> PageResult {
 }
 
 /// Stores a portal session in a cookie for the pages below `base`, and redirects to `next`.
-pub(super) fn start_portal(
+pub(super) fn set_portal_cookie_and_redirect(
     request: &ConsoleRequest,
     session: &Session,
     base: &str,
@@ -180,7 +180,7 @@ pub(super) fn portal_tokens(request: &ConsoleRequest) -> Vec<String> {
 
 /// Removes an expired portal cookie if the node requires no keys and the page is not embedded. Such a node has no
 /// sign-in page, so the cookie would otherwise lock the operator out of the tenant's console pages.
-pub(super) fn clear_cookie_if_keyless(request: &ConsoleRequest, response: &mut Response) {
+pub(super) fn clear_cookie_if_auth_disabled(request: &ConsoleRequest, response: &mut Response) {
     if !request.console.backend.requires_key() && request.header("sec-fetch-dest") == "document" {
         clear_portal_cookies(request, response);
     }

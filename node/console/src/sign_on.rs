@@ -32,8 +32,8 @@ struct SignOnFailedPage {
 
 /// Sends the browser to the provider. This is a GET request, because the content security policy does not let a form
 /// lead to another site.
-pub(super) async fn start(request: &ConsoleRequest) -> PageResult {
-    let next = Some(session::next_page(request)).filter(|next| next.len() <= NEXT_BYTES_MAX);
+pub(super) async fn redirect_to_provider(request: &ConsoleRequest) -> PageResult {
+    let next = Some(session::page_after_sign_in(request)).filter(|next| next.len() <= NEXT_BYTES_MAX);
     let started = match request
         .console
         .backend
@@ -56,7 +56,7 @@ pub(super) async fn start(request: &ConsoleRequest) -> PageResult {
 }
 
 /// Exchanges the provider's response for a session.
-pub(super) async fn finish(request: &ConsoleRequest) -> PageResult {
+pub(super) async fn handle_provider_callback(request: &ConsoleRequest) -> PageResult {
     let cookies = session::cookie_values(&request.parts.headers, PENDING_COOKIE);
     let callback = SignOnCallback {
         cookies: &cookies,

@@ -77,19 +77,19 @@ impl AdmissionControl {
         request: &Parts,
     ) -> Result<(AdmittedCaller, FairSharePermit), Status> {
         let admitted = self.authorize(path, request)?;
-        let share = self.reserve(admitted.caller.as_ref(), request)?;
+        let share = self.reserve_request_memory(admitted.caller.as_ref(), request)?;
         Ok((admitted, share))
     }
 
     /// Reserves memory for a request of an authorized caller, and records that the connection belongs to this caller.
-    pub(crate) fn reserve(
+    pub(crate) fn reserve_request_memory(
         &self,
         caller: Option<&Caller>,
         request: &Parts,
     ) -> Result<FairSharePermit, Status> {
-        let holder = caller.map(Caller::resource_holder);
+        let holder = caller.map(Caller::resource_accounting_key);
         match (request.extensions.get::<ClientConnection>(), &holder) {
-            (Some(client), Some(holder)) => client.identify(holder),
+            (Some(client), Some(holder)) => client.set_authorized_identity(holder),
             (Some(client), None) => client.identify_by_address(),
             (None, _) => {}
         }
@@ -134,7 +134,9 @@ impl AdmissionControl {
         let Some(method) = access::method(&path) else {
             return Ok(next.run(Request::from_parts(head, Body::empty())).await);
         };
-        let body = body::read(body, BodyFraming::Grpc, request_bytes_max(method), share.as_mut()).await;
+        let body =
+            body::read_and_reserve_memory(body, BodyFraming::Grpc, request_bytes_max(method), share.as_mut())
+                .await;
         let body = body.map_err(status::from_write_error)?;
         let AdmittedCaller { caller, checked } = self.reauthorize_if_stale(admitted, &path, &head)?;
         let message = parse_grpc_frame(&body)?;
@@ -204,14 +206,14 @@ pub(crate) async fn grpc_middleware(
         let mut response = status.into_http();
         response
             .headers_mut()
-            .insert(NODE_HEADER, admission.guard.node().0.into());
+            .insert(NODE_HEADER, admission.guard.node_id().0.into());
         response
     })
 }
 
 async fn forward_health_check(request: Request, next: Next) -> Result<Response<Body>, Status> {
     let (head, body) = request.into_parts();
-    let body = body::read(body, BodyFraming::Grpc, OPEN_REQUEST_BYTES_MAX, None).await;
+    let body = body::read_and_reserve_memory(body, BodyFraming::Grpc, OPEN_REQUEST_BYTES_MAX, None).await;
     let body = Body::from(body.map_err(status::from_read_error)?);
     Ok(next.run(Request::from_parts(head, body)).await)
 }

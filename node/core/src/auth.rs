@@ -70,7 +70,8 @@ struct AuthGuardInner {
 impl AuthGuard {
     /// Returns the cluster's data format, or the first format if the state cannot be read.
     pub(crate) fn data_format(&self) -> u32 {
-        pushrail_machine::query::format(&self.0.replica.view()).unwrap_or(pushrail_model::format::FORMAT_V1)
+        pushrail_machine::query::data_format(&self.0.replica.view())
+            .unwrap_or(pushrail_model::format::FORMAT_V1)
     }
 
     /// Creates a guard, which requires API keys if `is_enabled` is true.
@@ -124,12 +125,14 @@ impl AuthGuard {
         if !self.0.is_enabled {
             return Ok(());
         }
-        let now = self.0.replica.lease().state_now();
-        let caller = self.authenticate_key_with(bearer_token(headers)?, |id| self.load_caller_at(id, now))?;
+        let now = self.0.replica.lease().state_time_now();
+        let caller = self.authenticate_key_with_lookup(bearer_token(headers)?, |id| {
+            self.load_caller_without_lease(id, now)
+        })?;
         if caller.role == Role::Metrics {
             Ok(())
         } else {
-            caller.check_access(Access::Operate)
+            caller.check_role_allows(Access::Operate)
         }
     }
 
@@ -160,7 +163,7 @@ impl AuthGuard {
         address: Option<SocketAddr>,
         error: ApiError,
     ) -> Status {
-        self.deny(caller.key.clone(), method_name(path), address, error)
+        self.deny(caller.key.clone(), method_name_or_unknown(path), address, error)
     }
 
     /// Checks that a request has a valid API key or session whose role may call the gRPC method at `path`. Returns
@@ -172,9 +175,9 @@ impl AuthGuard {
         }
         let address = remote_address(request);
         let caller = self.authenticate_request(request);
-        let caller = caller.map_err(|error| self.deny(None, method_name(path), address, error))?;
+        let caller = caller.map_err(|error| self.deny(None, method_name_or_unknown(path), address, error))?;
         let needed = access::method(path).map_or(Access::Unspecified, |method| method.access);
-        match caller.check_access(needed) {
+        match caller.check_role_allows(needed) {
             Ok(()) => Ok(Some(caller)),
             Err(error) => Err(self.deny_caller(&caller, path, address, error)),
         }
@@ -189,15 +192,15 @@ impl AuthGuard {
     }
 
     /// This node's id.
-    pub(crate) fn node(&self) -> NodeId {
-        self.0.replica.node()
+    pub(crate) fn node_id(&self) -> NodeId {
+        self.0.replica.node_id()
     }
 
     fn authenticate_key(&self, key: &str) -> Result<Caller, ApiError> {
-        self.authenticate_key_with(key, |id| self.load_caller(id))
+        self.authenticate_key_with_lookup(key, |id| self.load_caller(id))
     }
 
-    fn authenticate_key_with(
+    fn authenticate_key_with_lookup(
         &self,
         key: &str,
         find: impl FnOnce(&ApiKeyId) -> Result<Caller, ApiError>,
@@ -220,16 +223,16 @@ impl AuthGuard {
     fn load_caller(&self, id: &ApiKeyId) -> Result<Caller, ApiError> {
         // Order: check the lease before reading the API key. While this node holds a lease, its state includes every
         // acknowledged revocation.
-        self.load_caller_at(id, self.now_under_lease()?)
+        self.load_caller_without_lease(id, self.state_time_under_lease()?)
     }
 
     /// Like `load_caller`, but does not require a lease, so it may miss a recent revocation.
-    fn load_caller_at(&self, id: &ApiKeyId, now: Timestamp) -> Result<Caller, ApiError> {
+    fn load_caller_without_lease(&self, id: &ApiKeyId, now: Timestamp) -> Result<Caller, ApiError> {
         let view = self.0.replica.view();
         let key = api_keys::find(&view, id)?;
         // Until a restored cluster is resumed, API keys from before the restore are rejected. Unknown keys get the same
         // error, so that a caller cannot find out which keys exist.
-        if self.0.replica.is_awaiting_resume()
+        if self.0.replica.is_paused_after_restore()
             && let Some(restored) = query::restore_origin(&view)?
             && key.as_ref().is_none_or(|key| key.created <= restored.data_time)
         {
@@ -248,11 +251,11 @@ impl AuthGuard {
     }
 
     /// Returns the current time on the replicated state's clock, or an error if this node holds no lease.
-    fn now_under_lease(&self) -> Result<Timestamp, ApiError> {
+    fn state_time_under_lease(&self) -> Result<Timestamp, ApiError> {
         let lease = self.0.replica.lease();
         lease
             .is_held()
-            .then(|| lease.state_now())
+            .then(|| lease.state_time_now())
             .ok_or(ApiError::KeysUnconfirmed)
     }
 
@@ -276,7 +279,7 @@ impl Caller {
 
     /// Returns the name under which this node tracks the resources that the caller uses. The name identifies the
     /// caller's tenant, or the caller's API key if that key is valid for all tenants.
-    pub(crate) fn resource_holder(&self) -> String {
+    pub(crate) fn resource_accounting_key(&self) -> String {
         match &self.tenant {
             Some(tenant) => tenant.to_string(),
             // A tenant id never contains a space, so this name cannot collide with a tenant's.
@@ -309,18 +312,18 @@ impl Caller {
 
     /// Whether the caller may read this tenant's data.
     pub(crate) fn can_read(&self, tenant: &TenantId) -> bool {
-        self.check_access(Access::Read).is_ok()
+        self.check_role_allows(Access::Read).is_ok()
             && self.tenant.as_ref().is_none_or(|own_tenant| own_tenant == tenant)
     }
 
     /// Whether the caller may see information about the cluster itself, in addition to tenant data.
     pub(crate) fn can_view_cluster(&self) -> bool {
-        self.check_access(Access::Operate).is_ok()
+        self.check_role_allows(Access::Operate).is_ok()
     }
 
     /// Checks that the caller's role allows this access. The check that limits a caller to its own tenant is in
     /// `check_request_tenant`.
-    fn check_access(&self, access: Access) -> Result<(), ApiError> {
+    fn check_role_allows(&self, access: Access) -> Result<(), ApiError> {
         let role = self.role;
         let is_operator = matches!(role, Role::Admin | Role::Operator);
         let allowed = match access {
@@ -372,7 +375,7 @@ fn bearer_token(headers: &HeaderMap) -> Result<&str, ApiError> {
 
 /// Returns the method name under which a denied call is recorded. An unknown path is untrusted input, so it is recorded
 /// as `unknown`.
-fn method_name(path: &str) -> &str {
+fn method_name_or_unknown(path: &str) -> &str {
     match access::method(path) {
         Some(_) => path.trim_start_matches('/'),
         None => "unknown",

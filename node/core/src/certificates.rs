@@ -127,7 +127,7 @@ impl NodeCertificates {
         let client = config.client_files().map(|files| WatchedFiles::start(&files));
         let peer = config.peer_files().map(|files| {
             let peer = WatchedFiles::<PeerPortTls>::start(&files)?;
-            match peer.current().verify(None) {
+            match peer.current().verify_own_certificate(None) {
                 // A certificate outside its validity period does not prevent startup, because the clock may be wrong
                 // while a machine boots. If the certificate has really expired, `log_expiry_reminders` logs an error.
                 Ok(()) | Err(TrustError::Time(_)) => Ok(peer),
@@ -205,10 +205,10 @@ impl NodeCertificates {
     /// Reloads the files when they change, until the future is dropped.
     pub(crate) async fn watch_files(mut self, replica: Replica, clock: Arc<dyn Clock>) {
         while self.client.is_some() || self.peer.is_some() {
-            replica.report_certificates(self.expiry());
+            replica.report_certificate_expiry(self.api_and_peer_expiry());
             sleep(RELOAD_INTERVAL).await;
             let now = clock.wall();
-            let host = peer_host(&replica);
+            let host = advertised_peer_host(&replica);
             // Read the files on a blocking thread, because they may be on a slow disk.
             let reload_task = spawn_blocking(move || {
                 self.reload_changed(host.as_deref());
@@ -225,8 +225,10 @@ impl NodeCertificates {
     }
 
     fn reload_changed(&mut self, host: Option<&str>) {
-        let trusted =
-            |new: &PeerPortTls, _: &[Vec<u8>]| new.verify(host).map_err(|reason| reason.to_string());
+        let trusted = |new: &PeerPortTls, _: &[Vec<u8>]| {
+            new.verify_own_certificate(host)
+                .map_err(|reason| reason.to_string())
+        };
         let peer = self.peer.as_mut().map(|files| files.reload_if_changed(trusted));
         // If the new peer certificate was rejected, do not serve that certificate to clients either. Clients most
         // likely trust the same certificate authority as the peers do, so they would reject it too.
@@ -262,7 +264,7 @@ impl NodeCertificates {
         client.chain(peer)
     }
 
-    fn expiry(&self) -> CertificateExpiry {
+    fn api_and_peer_expiry(&self) -> CertificateExpiry {
         let expiry_for_kind = |kind: &str| {
             self.expirations()
                 .find(|expiration| expiration.kind == kind)
@@ -302,9 +304,9 @@ impl NodeCertificates {
 }
 
 /// Returns the host name or address that peers use to connect to this node, or `None` if the node has no peers.
-fn peer_host(replica: &Replica) -> Option<String> {
+fn advertised_peer_host(replica: &Replica) -> Option<String> {
     let members = Some(replica.status().members).filter(|members| members.len() > 1)?;
-    let (_, own_member) = members.iter().find(|(node, _)| *node == replica.node())?;
+    let (_, own_member) = members.iter().find(|(node, _)| *node == replica.node_id())?;
     let (host, _) = own_member.peer.rsplit_once(':')?;
     Some(host.trim_matches(['[', ']']).to_owned())
 }

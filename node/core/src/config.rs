@@ -258,7 +258,7 @@ impl Config {
             required: keys.read_or_default(
                 "auth.required",
                 "auto",
-                parsers::choice(&[
+                parsers::parse_one_of(&[
                     ("auto", ApiKeyMode::Auto),
                     ("on", ApiKeyMode::On),
                     ("off", ApiKeyMode::Off),
@@ -272,7 +272,7 @@ impl Config {
             format: keys.read_or_default(
                 "log.format",
                 "auto",
-                parsers::choice(&[
+                parsers::parse_one_of(&[
                     ("auto", LogFormat::Auto),
                     ("json", LogFormat::Json),
                     ("human", LogFormat::Human),
@@ -411,7 +411,7 @@ impl Config {
         };
         keys.reject_unknown();
         config.check_cross_key_constraints(keys);
-        keys.finish().map(|()| config)
+        keys.take_errors().map(|()| config)
     }
 
     /// Whether callers need an API key.
@@ -445,7 +445,7 @@ impl Config {
                     "peer_listen" => "peer certificates (tls.peer_certificate_file)",
                     _ => "TLS (tls.certificate_file) and API keys (auth.required)",
                 };
-                keys.reject(
+                keys.add_value_error(
                     key,
                     &format!(
                         "a loopback address (127.0.0.0/8 or ::1), because the port is unprotected and anyone \
@@ -463,31 +463,31 @@ impl Config {
             if let Some((other, _)) = duplicate
                 && address.port() != 0
             {
-                keys.reject(key, &format!("a different address from {other}"));
+                keys.add_value_error(key, &format!("a different address from {other}"));
             }
         }
         self.tls.check(keys);
         if !self.tls.names.is_empty() && !self.generates_certificate() {
-            keys.reject(
+            keys.add_value_error(
                 "tls.names",
                 "no value, because only a single node without tls.certificate_file generates a certificate",
             );
         }
-        sign_on::check(self, keys);
+        sign_on::check_cross_section_constraints(self, keys);
         if self.raft.election_min < 2 * self.raft.heartbeat {
-            keys.reject("raft.election_min", "at least twice raft.heartbeat");
+            keys.add_value_error("raft.election_min", "at least twice raft.heartbeat");
         }
         if self.raft.election_max <= self.raft.election_min {
-            keys.reject("raft.election_max", "more than raft.election_min");
+            keys.add_value_error("raft.election_max", "more than raft.election_min");
         }
         if self.credentials.keys_file.is_some() && !self.credentials.keys.expose().is_empty() {
-            keys.reject(
+            keys.add_value_error(
                 "credentials.keys",
                 "no value, because credentials.keys_file is set",
             );
         }
         if self.egress.proxy_credentials_file.is_some() && self.egress.proxy.is_none() {
-            keys.reject(
+            keys.add_value_error(
                 "egress.proxy_credentials_file",
                 "no value, because egress.proxy is not set",
             );
@@ -496,7 +496,7 @@ impl Config {
         if self.delivery.connect_timeout > self.delivery.attempt_timeout
             && !keys.has_error("delivery.attempt_timeout")
         {
-            keys.reject("delivery.connect_timeout", "at most delivery.attempt_timeout");
+            keys.add_value_error("delivery.connect_timeout", "at most delivery.attempt_timeout");
         }
     }
 }

@@ -8,7 +8,7 @@ use axum::{Extension, Router};
 use bytes::Bytes;
 use pushrail_api::v1::{PortalLogo, PortalSettings, Theme};
 use pushrail_console::backend::{
-    Backend, FormSubmitter, PortalLinkOptions, Session, SignOnCallback, SignOnFinish, SignOnStart,
+    Backend, CompletedSignOn, FormSubmitter, PortalLinkOptions, Session, SignOnCallback, StartedSignOn,
 };
 use pushrail_machine::query::portal;
 use pushrail_raft::replica::Replica;
@@ -21,9 +21,9 @@ use crate::auth::remote_address;
 use crate::auth::sessions::SessionToken;
 use crate::http::grpc;
 use crate::http::problem::HttpProblem;
-use crate::operations::destination_test::TestSender;
+use crate::operations::destination_test::TestInitiator;
 use crate::operations::error::ApiError;
-use crate::operations::settings::console_update::ConsoleCall;
+use crate::operations::settings::console_update::ConsoleCallMarker;
 use crate::operations::settings::portal::{offer, to_proto};
 use crate::operations::status;
 use crate::sign_on::SingleSignOn;
@@ -91,26 +91,30 @@ impl Backend for ConsoleBackend {
         self.sign_on.as_ref().map(SingleSignOn::start_url)
     }
 
-    async fn start_sign_on(&self, next: &str) -> Result<SignOnStart, Status> {
-        Ok(self.require_sign_on()?.start(next).await?)
+    async fn start_sign_on(&self, next: &str) -> Result<StartedSignOn, Status> {
+        Ok(self.require_sign_on()?.start_sign_in(next).await?)
     }
 
     async fn finish_sign_on(
         &self,
         callback: &SignOnCallback<'_>,
         from: &Parts,
-    ) -> Result<SignOnFinish, Status> {
+    ) -> Result<CompletedSignOn, Status> {
         let guard = &self.admission.guard;
-        let (person, next) = self.require_sign_on()?.finish(callback).await.inspect_err(|_| {
-            guard.deny(
-                None,
-                "console/sign-on",
-                remote_address(from),
-                ApiError::KeyInvalid,
-            );
-        })?;
+        let (person, next) = self
+            .require_sign_on()?
+            .finish_sign_in(callback)
+            .await
+            .inspect_err(|_| {
+                guard.deny(
+                    None,
+                    "console/sign-on",
+                    remote_address(from),
+                    ApiError::KeyInvalid,
+                );
+            })?;
         let token = guard.sign_in_with_sso(person).map_err(status::from_read_error)?;
-        Ok(SignOnFinish { token, next })
+        Ok(CompletedSignOn { token, next })
     }
 
     fn open_link(&self, link: &str, in_tab: bool, from: &Parts) -> Result<Option<Session>, Status> {
@@ -134,19 +138,21 @@ impl Backend for ConsoleBackend {
         visitor: FormSubmitter<'_>,
         from: &Parts,
     ) -> Result<Bytes, (StatusCode, String)> {
-        let rejected = |problem: HttpProblem| problem.into_text();
+        let rejected = |problem: HttpProblem| problem.into_status_and_description();
         let FormSubmitter::Authorized(session) = visitor else {
-            let form = body::read(form, BodyFraming::Http, OPEN_REQUEST_BYTES_MAX, None).await;
+            let form =
+                body::read_and_reserve_memory(form, BodyFraming::Http, OPEN_REQUEST_BYTES_MAX, None).await;
             return form.map_err(|error| rejected(HttpProblem::from_body_error(error)));
         };
         let caller = session.map(|session| self.admission.guard.verify_session(&session.token));
         let caller = caller.transpose().map_err(status::from_write_error);
         let share = caller.and_then(|caller| {
             self.admission
-                .reserve(caller.as_ref().map(|(_, caller)| caller), from)
+                .reserve_request_memory(caller.as_ref().map(|(_, caller)| caller), from)
         });
         let mut share = share.map_err(|status| rejected(HttpProblem::from_status(&status)))?;
-        let form = body::read(form, BodyFraming::Http, FORM_BYTES_MAX, Some(&mut share)).await;
+        let form =
+            body::read_and_reserve_memory(form, BodyFraming::Http, FORM_BYTES_MAX, Some(&mut share)).await;
         form.map_err(|error| rejected(HttpProblem::from_body_error(error)))
     }
 
@@ -158,19 +164,19 @@ impl Backend for ConsoleBackend {
         session: Option<&Session>,
         from: &Parts,
     ) -> Result<Bytes, Status> {
-        let mut sender = TestSender::Pushrail;
+        let mut sender = TestInitiator::Pushrail;
         // A portal session can reach the API only through this method, so the portal's restrictions are enforced here.
         if let Some(session) = session.filter(|session| session.is_portal) {
             let tenant = session.tenant.as_deref().unwrap_or_default();
-            offer::check_request(&self.replica.view(), tenant, path, &request)
+            offer::check_portal_restrictions(&self.replica.view(), tenant, path, &request)
                 .map_err(status::from_write_error)?;
             if !self.portal_settings()?.name.is_empty() {
-                sender = TestSender::Product;
+                sender = TestInitiator::Product;
             }
         }
         let token = session.map(|session| SessionToken(session.token.clone()));
         let services = Router::new().fallback_service(self.services.clone());
-        let services = services.layer(Extension(ConsoleCall { credential }));
+        let services = services.layer(Extension(ConsoleCallMarker { credential }));
         let services = services.layer(Extension(sender));
         grpc::call(services, path, request, token, from).await
     }

@@ -28,7 +28,7 @@ pub(crate) use crate::convert::attempt::attempt_to_proto;
 /// Hashes a request, so that a retry of the same request can be recognized. The caller first clears the fields that may
 /// differ in a retry.
 /// Invariant: the request must contain no credential, because the hash is stored.
-pub(crate) fn content_hash(request: &impl Message) -> u128 {
+pub(crate) fn request_content_hash(request: &impl Message) -> u128 {
     xxh3_128(&request.encode_to_vec())
 }
 
@@ -64,9 +64,9 @@ pub(crate) fn retention_from_proto(retention: Option<&v1::Retention>) -> Retenti
 }
 
 /// Returns a payload for a response. An encrypted payload stays encrypted. Returns `None` if it cannot be decompressed.
-pub(crate) fn payload_bytes(stored: &Payload) -> Option<bytes::Bytes> {
+pub(crate) fn payload_for_response(stored: &Payload) -> Option<bytes::Bytes> {
     // A deleted payload has no bytes but keeps its recorded length, so it is returned without being decompressed.
-    if stored.is_sealed() || stored.bytes.is_empty() {
+    if stored.is_encrypted() || stored.bytes.is_empty() {
         Some(stored.bytes.clone())
     } else {
         payload::decompress(stored).ok()
@@ -85,7 +85,7 @@ pub(crate) fn event_to_proto(tenant: &TenantId, event: &Event, payload: bytes::B
         idempotency_key: key.map(|key| key.key.clone()).unwrap_or_default(),
         accepted: moment(event.accepted),
         door_node: event.new.received_by.0,
-        sealed: event.new.payload.is_sealed(),
+        sealed: event.new.payload.is_encrypted(),
         payload_dropped: event.stripped.and_then(moment),
         attributes: event.new.details.attributes.clone(),
         ordering_key: event.new.details.ordering_key.clone(),
@@ -114,7 +114,7 @@ pub(crate) fn delivery_to_proto(id: DeliveryId, destination: &str, delivery: &De
         state: i32::from(state),
         due: due.filter(|due| *due != NEVER).and_then(moment),
         ended: ended.and_then(moment),
-        death_reason: i32::from(reason.map_or(v1::DeathReason::Unspecified, death_reason_to_proto)),
+        death_reason: i32::from(reason.map_or(v1::DeathReason::Unspecified, dead_letter_reason_to_proto)),
         run: delivery.run.0,
         attempts_made: delivery.attempts_made,
         retries_max: delivery.retries_max,
@@ -126,7 +126,7 @@ pub(crate) fn delivery_to_proto(id: DeliveryId, destination: &str, delivery: &De
 }
 
 /// Converts the reason of a dead letter.
-pub(crate) fn death_reason_to_proto(reason: DeathReason) -> v1::DeathReason {
+pub(crate) fn dead_letter_reason_to_proto(reason: DeathReason) -> v1::DeathReason {
     match reason {
         DeathReason::Permanent => v1::DeathReason::Permanent,
         DeathReason::AttemptsExhausted => v1::DeathReason::AttemptsExhausted,

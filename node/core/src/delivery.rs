@@ -24,7 +24,7 @@ use crate::delivery::attempt::AttemptContext;
 use crate::delivery::delivery_loop::DeliveryLoop;
 use crate::delivery::fence::FenceTracker;
 use crate::delivery::launch::AttemptLauncher;
-use crate::delivery::link_cache::LinkCache;
+use crate::delivery::link_cache::DestinationClientCache;
 use crate::delivery::message::{LoopMessage, ShutdownDeadlines};
 use crate::delivery::queue::{DeliveryQueue, QueueLimits};
 use crate::telemetry::error_chain;
@@ -69,7 +69,7 @@ const QUIET_TIME_DIVISOR: u32 = 4;
 
 /// Whether other nodes can take over this node's shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum OtherMembers {
+pub(crate) enum OtherMemberPresence {
     /// The cluster has other members.
     Some,
     /// The node is its cluster's only member.
@@ -91,7 +91,7 @@ impl DeliveryHandle {
     pub(crate) fn start(
         node: NodeId,
         replica: Replica,
-        links: LinkCache,
+        links: DestinationClientCache,
         scripts: ScriptRunner,
         config: &DeliveryConfig,
         supervisor: &TaskSupervisor,
@@ -167,14 +167,14 @@ impl DeliveryHandle {
     pub(crate) async fn stop(
         mut self,
         limit: Duration,
-        other_members: OtherMembers,
+        other_members: OtherMemberPresence,
         cut_off: impl Future<Output = ()>,
     ) -> OwnedRuntime {
         let now = Instant::now();
         let until = now + limit;
         let drop_shards_at = match other_members {
-            OtherMembers::Some => now + HANDOVER_PERIOD.min(limit / HANDOVER_TIME_DIVISOR),
-            OtherMembers::None => now,
+            OtherMemberPresence::Some => now + HANDOVER_PERIOD.min(limit / HANDOVER_TIME_DIVISOR),
+            OtherMemberPresence::None => now,
         };
         let for_attempts = limit - limit / RECORDING_TIME_DIVISOR;
         let no_starts_at = now + for_attempts - QUIET_PERIOD.min(for_attempts / QUIET_TIME_DIVISOR);

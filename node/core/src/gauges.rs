@@ -30,9 +30,9 @@ const PAGE_ROWS: usize = 1000;
 
 /// The number of keyless destinations while the issuer is off, as of the last update. Clones share the value.
 #[derive(Clone, Default)]
-pub(crate) struct KeylessCount(Arc<AtomicU64>);
+pub(crate) struct KeylessDestinationCount(Arc<AtomicU64>);
 
-impl KeylessCount {
+impl KeylessDestinationCount {
     pub(crate) fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
@@ -42,10 +42,10 @@ impl KeylessCount {
 pub(crate) async fn run(
     replica: Replica,
     keyring: Arc<Keyring>,
-    keyless: KeylessCount,
+    keyless: KeylessDestinationCount,
     handle: &'static PrometheusHandle,
 ) {
-    let mut totals = DestinationTotals::new(replica.subscribe_changes());
+    let mut totals = DestinationTotals::new(replica.subscribe_change_hints());
     loop {
         // Moves collected samples into the histograms' buckets.
         handle.run_upkeep();
@@ -64,16 +64,16 @@ pub(crate) async fn run(
             }
             Some(Err(error)) => {
                 warn!(error = %error_chain(&error), "failed to read the state to update the metrics");
-                DestinationTotals::new(replica.subscribe_changes())
+                DestinationTotals::new(replica.subscribe_change_hints())
             }
-            None => DestinationTotals::new(replica.subscribe_changes()),
+            None => DestinationTotals::new(replica.subscribe_change_hints()),
         };
         tokio::time::sleep(UPDATE_INTERVAL).await;
     }
 }
 
 fn update_store_metrics(replica: &Replica) -> Result<(), StoreError> {
-    let properties = replica.store_properties()?;
+    let properties = replica.poll_store_metrics()?;
     gauge!(names::ROCKSDB_MEMTABLE_BYTES).set(properties.memtable_bytes as f64);
     gauge!(names::ROCKSDB_CACHE_BYTES).set(properties.cache_bytes as f64);
     gauge!(names::ROCKSDB_TABLE_BYTES).set(properties.table_bytes as f64);
@@ -87,7 +87,7 @@ fn update_store_metrics(replica: &Replica) -> Result<(), StoreError> {
     gauge!(names::ROCKSDB_BACKGROUND_ERRORS).set(properties.background_errors as f64);
     let stalled = properties.write_stopped || properties.delayed_write_rate > 0;
     gauge!(names::ROCKSDB_WRITES_STALLED).set(if stalled { 1.0 } else { 0.0 });
-    gauge!(names::AWAITS_RESUME).set(u8::from(replica.is_awaiting_resume()));
+    gauge!(names::AWAITS_RESUME).set(u8::from(replica.is_paused_after_restore()));
     Ok(())
 }
 
@@ -115,7 +115,7 @@ impl DestinationTotals {
     }
 
     fn update(&mut self, replica: &Replica, keyring: &Keyring) -> Result<(), StoreError> {
-        let mut hints = self.changes.take();
+        let mut hints = self.changes.take_hints();
         let view = replica.view();
         let issuer = query::issuer(&view)?;
         if issuer.is_enabled() || issuer.version == 0 {
@@ -126,8 +126,8 @@ impl DestinationTotals {
         match hints {
             Some(hints) => hints
                 .into_iter()
-                .try_for_each(|hint| self.read_changed(&view, keyring, hint))?,
-            None => self.read_all(&view, keyring)?,
+                .try_for_each(|hint| self.recount_changed(&view, keyring, hint))?,
+            None => self.recount_all(&view, keyring)?,
         }
         gauge!(names::DEAD_LETTERS).set(self.dead_letters.values().sum::<u64>() as f64);
 
@@ -142,9 +142,10 @@ impl DestinationTotals {
             counts[keyring.seal_state(&key.sealed) as usize] += 1;
         }
         for seal_state in SealState::ALL {
-            gauge!(names::CREDENTIALS, "state" => seal_state.name()).set(counts[seal_state as usize] as f64);
+            gauge!(names::CREDENTIALS, "state" => seal_state.metric_label())
+                .set(counts[seal_state as usize] as f64);
         }
-        if locked > 0 && locked != keyring.locked_destinations() {
+        if locked > 0 && locked != keyring.locked_destination_count() {
             error!(
                 destinations = locked,
                 "some destinations' credentials are encrypted with keys that this node does not have in \
@@ -152,14 +153,18 @@ impl DestinationTotals {
                  shards"
             );
         }
-        let key_conflicts = signing_keys.iter().any(|key| keyring.conflicts_with(&key.sealed));
-        keyring.set_conflict(key_conflicts || self.credentials.values().any(|(_, conflicts)| *conflicts));
-        keyring.set_locked_destinations(locked);
-        replica.report_locked_destinations(locked);
+        let key_conflicts = signing_keys
+            .iter()
+            .any(|key| keyring.conflicts_with_credential(&key.sealed));
+        keyring.set_has_key_conflict(
+            key_conflicts || self.credentials.values().any(|(_, conflicts)| *conflicts),
+        );
+        keyring.set_locked_destination_count(locked);
+        replica.report_undecryptable_credentials(locked);
         Ok(())
     }
 
-    fn read_all(&mut self, view: &dyn StoreReader, keyring: &Keyring) -> Result<(), StoreError> {
+    fn recount_all(&mut self, view: &dyn StoreReader, keyring: &Keyring) -> Result<(), StoreError> {
         self.dead_letters = query::counts::dead_letters_by_destination(view)?
             .into_iter()
             .collect();
@@ -169,7 +174,7 @@ impl DestinationTotals {
             let (rows, next) = query::config::all_destinations(view, after.as_deref(), PAGE_ROWS)?;
             for (partition, tenant, destination) in rows {
                 let destination_ref = (partition, tenant, destination.number);
-                self.read_destination(view, keyring, destination_ref, &destination)?;
+                self.recount_destination(view, keyring, destination_ref, &destination)?;
             }
             after = next;
             if after.is_none() {
@@ -178,7 +183,7 @@ impl DestinationTotals {
         }
     }
 
-    fn read_changed(
+    fn recount_changed(
         &mut self,
         view: &dyn StoreReader,
         keyring: &Keyring,
@@ -212,7 +217,7 @@ impl DestinationTotals {
                     keyless.remove(&destination_ref);
                 }
                 if let Some(destination) = destination.filter(|destination| !destination.is_removed()) {
-                    self.read_destination(view, keyring, destination_ref, &destination)?;
+                    self.recount_destination(view, keyring, destination_ref, &destination)?;
                 }
             }
             Hint::Due { .. } | Hint::Shard(_) => {}
@@ -220,7 +225,7 @@ impl DestinationTotals {
         Ok(())
     }
 
-    fn read_destination(
+    fn recount_destination(
         &mut self,
         view: &dyn StoreReader,
         keyring: &Keyring,
@@ -231,8 +236,8 @@ impl DestinationTotals {
             .insert(destination_ref, credential_seal_state(keyring, destination));
         if let Some(keyless) = &mut self.keyless
             && let Some(tenant) = query::config::tenant_by_number(view, destination_ref.0, destination_ref.1)?
-            && let Ok((spec, _)) = keyring.decrypt_spec(&tenant.id, destination, Timestamp::ZERO)
-            && registry::identity_field(&spec).is_some()
+            && let Ok((spec, _)) = keyring.decrypt_destination_spec(&tenant.id, destination, Timestamp::ZERO)
+            && registry::field_requiring_issuer(&spec).is_some()
         {
             keyless.insert(destination_ref);
         }
@@ -248,7 +253,7 @@ fn credential_seal_state(keyring: &Keyring, destination: &Destination) -> (SealS
         states.fold(keyring.seal_state(current), SealState::max),
         previous
             .chain([current])
-            .any(|stored| keyring.conflicts_with(stored)),
+            .any(|stored| keyring.conflicts_with_credential(stored)),
     )
 }
 
@@ -261,7 +266,7 @@ fn count_retiring_event_keys(view: &dyn StoreReader, keyring: &Keyring) -> Resul
     }
     let mut after = None;
     loop {
-        let mut keys = query::working_keys::list(view, after.as_ref(), PAGE_ROWS)?;
+        let mut keys = query::working_keys::list_decryption_keys(view, after.as_ref(), PAGE_ROWS)?;
         let retiring = keys
             .iter()
             .filter(|key| keyring.seal_state(&key.sealed) == SealState::Retiring)

@@ -93,10 +93,10 @@ impl HttpApi {
             return Ok((content_type, openapi::text()).into_response());
         }
         let path = parts.uri.path().to_owned();
-        let plain = publish::match_path(&path);
+        let plain = publish::format_and_tenant_from_path(&path);
         if let (Some((form, tenant)), &Method::POST) = (&plain, &parts.method) {
             let (body, _share) = self
-                .admit(publish::grpc_method(*form, &parts), &mut parts, body)
+                .authorize_and_read_body(publish::grpc_method(*form, &parts), &mut parts, body)
                 .await?;
             return match form {
                 PublishFormat::Event => publish::publish_body(self, tenant, &parts, body).await,
@@ -115,7 +115,9 @@ impl HttpApi {
         let query = parts.uri.query().unwrap_or_default().as_bytes();
         let query: Vec<(String, String)> = form_urlencoded::parse(query).into_owned().collect();
         http::check_query(&query).map_err(HttpProblem::invalid_json)?;
-        let (bytes, _share) = self.admit(&binding.grpc_path, &mut parts, body).await?;
+        let (bytes, _share) = self
+            .authorize_and_read_body(&binding.grpc_path, &mut parts, body)
+            .await?;
         let body = match binding.document {
             Some(_) => Map::new(),
             None => parse_json_object(&bytes)?,
@@ -130,7 +132,7 @@ impl HttpApi {
 
     /// Authorizes a request for the gRPC method at `path`, and then reads its body. The returned `FairSharePermit`
     /// reserves the request's memory, and must be kept until the call has finished.
-    async fn admit(
+    async fn authorize_and_read_body(
         &self,
         path: &str,
         parts: &mut Parts,
@@ -143,7 +145,7 @@ impl HttpApi {
             Some(method) if method.access != Access::Publish => admission::request_bytes_max(method),
             Some(_) | None => PUBLISH_BYTES_MAX,
         };
-        let body = body::read(body, BodyFraming::Http, bytes_max, Some(&mut share)).await;
+        let body = body::read_and_reserve_memory(body, BodyFraming::Http, bytes_max, Some(&mut share)).await;
         let body = decompress_body(
             &parts.headers,
             body.map_err(HttpProblem::from_body_error)?,

@@ -23,13 +23,13 @@ const CLOCK_SKEW_ALLOWANCE: Span = Span::from_secs(60);
 
 /// Returns a copy of `net` whose destinations get the tokens of this tenant. The tenant is identified by its number,
 /// because its id can be reused.
-pub(crate) fn net_with_tenant_identity(
+pub(crate) fn network_with_tenant_identity(
     net: &OutboundNetwork,
     replica: &Replica,
     keyring: &Arc<Keyring>,
     tenant: (Partition, TenantNo),
 ) -> OutboundNetwork {
-    net.with_identity(Arc::new(TenantIdentity {
+    net.with_token_issuer(Arc::new(TenantIdentity {
         replica: replica.clone(),
         keyring: Arc::clone(keyring),
         tenant,
@@ -39,7 +39,7 @@ pub(crate) fn net_with_tenant_identity(
 /// Returns the cluster time that decides which keys sign and are published. It is never earlier than the last change in
 /// `view`, even if this node has not heard from the leader since.
 pub(crate) fn key_selection_time(replica: &Replica, view: &dyn StoreReader) -> Result<Timestamp, StoreError> {
-    Ok(query::clock(view)?.max(replica.lease().state_now()))
+    Ok(query::cluster_time(view)?.max(replica.lease().state_time_now()))
 }
 
 struct TenantIdentity {
@@ -69,7 +69,7 @@ impl TenantTokenIssuer for TenantIdentity {
             "the signing key cannot be decrypted"
         })?;
 
-        let now = self.replica.lease().wall_now();
+        let now = self.replica.lease().wall_time_now();
         let claims = json!({
             "iss": issuer.url,
             "sub": subject,
@@ -79,7 +79,7 @@ impl TenantTokenIssuer for TenantIdentity {
             "exp": unix_seconds(now.plus(TOKEN_LIFETIME)),
             "jti": format!("{:032x}", rand::random::<u128>()),
         });
-        signing::sign(&key.id, &private, &claims)
+        signing::sign_token(&key.id, &private, &claims)
     }
 }
 

@@ -15,7 +15,7 @@ use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::time::Timestamp;
 
 use crate::config::CredentialsConfig;
-use crate::keyring::key::{EncryptionKey, id_from_name, parse};
+use crate::keyring::key::{EncryptionKey, key_id_from_name, parse};
 use crate::text_file;
 
 pub(crate) mod api_secret;
@@ -124,7 +124,7 @@ impl SealState {
     pub(crate) const ALL: [Self; 4] = [Self::Sealed, Self::Retiring, Self::Unsealed, Self::Locked];
 
     /// Returns the state's label in metrics.
-    pub(crate) fn name(self) -> &'static str {
+    pub(crate) fn metric_label(self) -> &'static str {
         match self {
             Self::Sealed => "sealed",
             Self::Retiring => "retiring",
@@ -161,7 +161,7 @@ impl Keyring {
                     path: path.clone(),
                     source,
                 })?;
-                warn_if_readable(path);
+                warn_if_others_can_access(path);
                 let keyring = Self::parse(&text, "credentials.keys_file")?;
                 if !keyring.can_seal() {
                     return Err(KeyringError::Empty { path: path.clone() });
@@ -205,25 +205,25 @@ impl Keyring {
 
     /// Whether a stored credential conflicts with this node's keys. It conflicts if the key that encrypted it differs
     /// from this node's first key but has the same id. If this node has no keys, every encrypted credential conflicts.
-    pub(crate) fn conflicts_with(&self, stored: &Bytes) -> bool {
+    pub(crate) fn conflicts_with_credential(&self, stored: &Bytes) -> bool {
         sealing_key_name(stored).is_some_and(|name| {
             let first = self.keys.first();
-            first.is_none_or(|first| id_from_name(name) == first.id && name != first.name)
+            first.is_none_or(|first| key_id_from_name(name) == first.id && name != first.name)
         })
     }
 
     /// The number of destinations whose credentials this keyring cannot decrypt, as of the last count.
-    pub(crate) fn locked_destinations(&self) -> u64 {
+    pub(crate) fn locked_destination_count(&self) -> u64 {
         self.locked_destinations.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn set_locked_destinations(&self, count: u64) {
+    pub(crate) fn set_locked_destination_count(&self, count: u64) {
         self.locked_destinations.store(count, Ordering::Relaxed);
     }
 
     /// Records whether any stored credential conflicts with this node's keys. While there is a conflict, this node
     /// refuses to encrypt.
-    pub(crate) fn set_conflict(&self, conflict: bool) {
+    pub(crate) fn set_has_key_conflict(&self, conflict: bool) {
         self.conflict.store(conflict, Ordering::Release);
     }
 
@@ -271,23 +271,23 @@ impl Keyring {
     }
 
     /// Decrypts a destination's credential.
-    pub(crate) fn open(
+    pub(crate) fn unseal(
         &self,
         tenant: &TenantId,
         destination: &DestinationId,
         stored: &Bytes,
     ) -> Result<Bytes, SealError> {
-        self.open_with_context(&credential_context(tenant, destination), stored)
+        self.unseal_with_context(&credential_context(tenant, destination), stored)
     }
 
-    fn open_with_context(&self, owner: &[u8], stored: &Bytes) -> Result<Bytes, SealError> {
+    fn unseal_with_context(&self, owner: &[u8], stored: &Bytes) -> Result<Bytes, SealError> {
         if !is_sealed(stored) {
             return Ok(stored.clone());
         }
         let Some((name, nonce, sealed)) = split_sealed(stored) else {
             return Err(SealError::AuthenticationFailed { key: String::new() });
         };
-        let id = id_from_name(name).to_owned();
+        let id = key_id_from_name(name).to_owned();
         let Some(key) = self.keys.iter().find(|key| key.name == name) else {
             return Err(if self.keys.iter().any(|key| key.id == id) {
                 SealError::KeyMismatch { key: id }
@@ -307,13 +307,13 @@ impl Keyring {
 
     /// Returns a destination's spec with its credential decrypted. Also returns the destination's previous credentials
     /// that are still valid at `now`, newest first.
-    pub(crate) fn decrypt_spec(
+    pub(crate) fn decrypt_destination_spec(
         &self,
         tenant: &TenantId,
         destination: &Destination,
         now: Timestamp,
     ) -> Result<(DestinationSpec, Vec<Bytes>), SealError> {
-        let open = |stored: &Bytes| self.open(tenant, &destination.id, stored);
+        let open = |stored: &Bytes| self.unseal(tenant, &destination.id, stored);
         let spec = DestinationSpec {
             credential: open(&destination.spec.credential)?,
             ..destination.spec.clone()
@@ -352,7 +352,7 @@ impl Keyring {
 
 /// Returns the id of the key that encrypted a credential, or `None` if the credential is not encrypted.
 pub(crate) fn sealing_key_id(stored: &Bytes) -> Option<&str> {
-    sealing_key_name(stored).map(id_from_name)
+    sealing_key_name(stored).map(key_id_from_name)
 }
 
 fn sealing_key_name(stored: &Bytes) -> Option<&str> {
@@ -388,7 +388,7 @@ fn associated_data(owner: &[u8], key: &str) -> Vec<u8> {
 }
 
 /// Warns if other users can access the key file. Its group may read it, because Kubernetes mounts secrets that way.
-fn warn_if_readable(path: &Path) {
+fn warn_if_others_can_access(path: &Path) {
     let mode = std::fs::metadata(path).map(|found| found.permissions().mode());
     if let Ok(mode) = mode
         && mode & 0o027 != 0

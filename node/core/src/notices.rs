@@ -9,7 +9,7 @@ use futures::future::join_all;
 use pushrail_api::v1;
 use pushrail_machine::command::{Command, RecordCertificateWarning};
 use pushrail_machine::query::notices::{
-    Notice, NoticeCandidates, NoticeDetails, expiring_certificates, find,
+    Notice, NoticeCandidates, NoticeDetails, certificate_expiry_notices, find,
 };
 use pushrail_machine::query::{self};
 use pushrail_machine::store::StoreError;
@@ -55,13 +55,13 @@ struct NoticeProgress {
 /// the reason. If `operator` names a tenant, that tenant also receives the notices of all other tenants.
 pub(crate) async fn run(operations: ApiOperations, operator: Option<TenantId>) -> String {
     let mut progress: Option<NoticeProgress> = None;
-    let mut changes = operations.replica().subscribe_changes();
+    let mut changes = operations.replica().subscribe_change_hints();
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        let hints = changes.take();
-        let now = operations.replica().lease().state_now();
-        let is_active = now > Timestamp::ZERO && !operations.replica().is_awaiting_resume();
-        let Some(leadership) = operations.replica().leadership().filter(|_| is_active) else {
+        let hints = changes.take_hints();
+        let now = operations.replica().lease().state_time_now();
+        let is_active = now > Timestamp::ZERO && !operations.replica().is_paused_after_restore();
+        let Some(leadership) = operations.replica().leader_view().filter(|_| is_active) else {
             progress = None;
             continue;
         };
@@ -118,11 +118,11 @@ async fn publish_new_notices(
             // Hints may have been missed, so read the changed destinations from the state. Start slightly before
             // `since`: a hint arrives only after its entry is applied, so hints for entries just before `since` may be
             // missing too.
-            candidates.add_all(&view, since.minus(SETTLE_DELAY))?;
+            candidates.add_all_with_attempts_since(&view, since.minus(SETTLE_DELAY))?;
         }
         let mut notices = find(&view, &candidates, since, minutes_until)?;
-        notices.extend(expiring_certificates(&view, now, BATCH_NOTICES_MAX)?);
-        Ok((notices, candidates, query::clock(&view)?))
+        notices.extend(certificate_expiry_notices(&view, now, BATCH_NOTICES_MAX)?);
+        Ok((notices, candidates, query::cluster_time(&view)?))
     });
     let found: Result<(Vec<Notice>, NoticeCandidates, Timestamp), StoreError> =
         propagate_panic(found.await).ok_or(NoticeCheckError::Rejected)?;
@@ -171,14 +171,17 @@ async fn publish_new_notices(
     }
     candidates.remove_checked(minutes_until);
     (progress.since, progress.candidates, progress.has_all_candidates) = (clock, candidates, true);
-    record_warnings(operations, &notices).await
+    record_certificate_warnings(operations, &notices).await
 }
 
 /// Records that the warnings about client certificates among these notices need not be published again.
 ///
 /// Order: this runs after the notices are published. If the leader fails in between, the next leader publishes them
 /// again, and their idempotency keys prevent duplicates.
-async fn record_warnings(operations: &ApiOperations, notices: &[Notice]) -> Result<(), NoticeCheckError> {
+async fn record_certificate_warnings(
+    operations: &ApiOperations,
+    notices: &[Notice],
+) -> Result<(), NoticeCheckError> {
     let deadline = Instant::now() + PUBLISH_TIMEOUT;
     let proposals = notices.iter().filter_map(|notice| {
         let NoticeDetails::CertificateExpiring {

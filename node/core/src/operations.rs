@@ -38,9 +38,9 @@ use pushrail_scripts::ScriptRunner;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::gauges::KeylessCount;
+use crate::gauges::KeylessDestinationCount;
 use crate::keyring::Keyring;
-use crate::operations::destination_test::DestinationTester;
+use crate::operations::destination_test::DestinationTestLimiter;
 use crate::operations::query_limits::TenantQueryLimiter;
 use crate::operations::quotas::QuotaChecker;
 use crate::operations::routing::RoutingCache;
@@ -65,7 +65,7 @@ struct OperationsInner {
     keyring: Arc<Keyring>,
     scripts: ScriptRunner,
     limits: OperationLimits,
-    tester: DestinationTester,
+    tester: DestinationTestLimiter,
     routing: RoutingCache,
     quotas: QuotaChecker,
     hash_key: OnceLock<u64>,
@@ -75,7 +75,7 @@ struct OperationsInner {
     imports: Arc<Semaphore>,
     query_limits: TenantQueryLimiter,
     key_generator: KeyGenerator,
-    keyless_without_issuer: KeylessCount,
+    keyless_without_issuer: KeylessDestinationCount,
 }
 
 impl ApiOperations {
@@ -86,7 +86,7 @@ impl ApiOperations {
         net: OutboundNetwork,
         keyring: Arc<Keyring>,
         limits: OperationLimits,
-        tester: DestinationTester,
+        tester: DestinationTestLimiter,
         scripts: ScriptRunner,
     ) -> Self {
         let inner = OperationsInner {
@@ -105,7 +105,7 @@ impl ApiOperations {
             imports: Arc::new(Semaphore::new(1)),
             query_limits: TenantQueryLimiter::default(),
             key_generator: KeyGenerator::default(),
-            keyless_without_issuer: KeylessCount::default(),
+            keyless_without_issuer: KeylessDestinationCount::default(),
         };
         Self {
             inner: Arc::new(inner),
@@ -123,15 +123,15 @@ impl ApiOperations {
     }
 
     /// The number of keyless destinations while the issuer is off, which the housekeeping task keeps current.
-    pub(crate) fn keyless_without_issuer(&self) -> &KeylessCount {
+    pub(crate) fn keyless_count_while_issuer_off(&self) -> &KeylessDestinationCount {
         &self.inner.keyless_without_issuer
     }
 
-    fn net(&self) -> &OutboundNetwork {
+    fn outbound_network(&self) -> &OutboundNetwork {
         &self.inner.net
     }
 
-    fn tester(&self) -> &DestinationTester {
+    fn destination_test_limiter(&self) -> &DestinationTestLimiter {
         &self.inner.tester
     }
 
@@ -142,10 +142,11 @@ impl ApiOperations {
         trace: Option<Arc<TraceContext>>,
         until: Instant,
     ) -> Vec<Result<publish::AcceptedEvent, error::ApiError>> {
-        if let Some(rejection) = self.publish_rejection() {
+        if let Some(rejection) = self.error_if_rejecting_all_events() {
             return vec![Err(rejection); events.len()];
         }
-        let pause = publish::backpressure_delay(self.replica().delivery_lag(), events.len(), until);
+        let pause =
+            publish::backpressure_delay(self.replica().max_member_delivery_lag(), events.len(), until);
         if !pause.is_zero() {
             tokio::time::sleep(pause).await;
         }
@@ -201,8 +202,8 @@ impl ApiOperations {
     /// Returns the error to report if the cluster is rejecting all events. A restored cluster must not acknowledge
     /// events before it is resumed. The restore may be only a test, and the events would be lost when that cluster is
     /// deleted.
-    fn publish_rejection(&self) -> Option<error::ApiError> {
-        if self.replica().is_awaiting_resume() {
+    fn error_if_rejecting_all_events(&self) -> Option<error::ApiError> {
+        if self.replica().is_paused_after_restore() {
             return Some(error::ApiError::Restored);
         }
         self.replica()
@@ -213,7 +214,7 @@ impl ApiOperations {
     fn publisher(&self, are_notices: bool) -> publish::EventPublisher<'_, Replica> {
         publish::EventPublisher {
             log: &self.inner.replica,
-            node: self.inner.replica.node(),
+            node: self.inner.replica.node_id(),
             limits: self.inner.limits,
             routing: &self.inner.routing,
             quotas: &self.inner.quotas,

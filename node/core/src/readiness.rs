@@ -31,7 +31,7 @@ impl NodeReadiness {
 
     /// The node's id.
     pub(crate) fn node(&self) -> NodeId {
-        self.replica.node()
+        self.replica.node_id()
     }
 
     /// Marks the node as stopping.
@@ -53,7 +53,7 @@ impl NodeReadiness {
     }
 
     fn withdrawn_reason(&self) -> Option<String> {
-        let cause = self.replica.withdrawn()?.description();
+        let cause = self.replica.withdrawal_reason()?.description();
         Some(format!(
             "the node has given up its work because {cause}; it returns by itself once it has recovered"
         ))

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use pushrail_adapters::drivers::DriverConfig;
-use pushrail_adapters::net::{NameSource, NetConfig, NetError, OutboundNetwork};
+use pushrail_adapters::drivers::DriverProcessConfig;
+use pushrail_adapters::net::{DnsSource, NetConfig, NetError, OutboundNetwork};
 use pushrail_console::{self, Console};
 use pushrail_raft::config::{AllowAllFilter, LogLimits, PeerFilter, RaftTimings, ReplicaConfig, ScrubPolicy};
 use pushrail_raft::error::{FatalError, StartError};
@@ -30,17 +30,17 @@ use crate::config::Config;
 use crate::config::egress::EgressError;
 use crate::console_backend::ConsoleBackend;
 use crate::delivery::DeliveryHandle;
-use crate::delivery::link_cache::LinkCache;
+use crate::delivery::link_cache::DestinationClientCache;
 use crate::delivery::outbound;
 use crate::delivery::outbound::endpoints::EndpointTable;
 use crate::http;
 use crate::keyring::{Keyring, KeyringError};
-use crate::operations::destination_test::DestinationTester;
+use crate::operations::destination_test::DestinationTestLimiter;
 use crate::operations::{ApiOperations, OperationLimits};
 use crate::probes::{self, ProbeState};
 use crate::readiness::NodeReadiness;
 use crate::serve::listener::{PortServer, bind};
-use crate::serve::single_node::SingleNode;
+use crate::serve::single_node::SingleNodeDir;
 use crate::serve::single_node::error::SingleNodeError;
 use crate::shards::balancer;
 use crate::sign_on::roles::RoleMapping;
@@ -108,7 +108,7 @@ pub struct NodeEnvironment {
     /// Which peers can be reached.
     pub peers: Arc<dyn PeerFilter>,
     /// The resolver for host names.
-    pub names: NameSource,
+    pub names: DnsSource,
     /// The page of the sandbox's receiver, to which the console links.
     pub receiver_page: Option<String>,
     /// The version and commit of the binary that runs the node.
@@ -120,7 +120,7 @@ impl Default for NodeEnvironment {
         Self {
             clock: Arc::new(SystemClock),
             peers: Arc::new(AllowAllFilter),
-            names: NameSource::System,
+            names: DnsSource::System,
             receiver_page: None,
             build: None,
         }
@@ -141,7 +141,7 @@ pub struct RunningNode {
     background: Vec<JoinHandle<()>>,
     api_listener: PortServer,
     http_listener: PortServer,
-    _single_node: Option<SingleNode>,
+    _single_node: Option<SingleNodeDir>,
 }
 
 /// Starts a node, and returns once it is serving requests.
@@ -160,7 +160,7 @@ async fn start_components(config: Config, environment: NodeEnvironment) -> Resul
     let http_listener = bind("http_listen", config.http_listen).await?;
     let single_node = config
         .single_node
-        .then(|| SingleNode::prepare(&config))
+        .then(|| SingleNodeDir::prepare(&config))
         .transpose()?;
     let certificates = NodeCertificates::load(&config.tls)?;
     let keyring = Arc::new(Keyring::load(&config.credentials)?);
@@ -183,7 +183,7 @@ async fn start_components(config: Config, environment: NodeEnvironment) -> Resul
         names: environment.names,
         proxy: config.egress.load_proxy()?,
         extra_roots: config.egress.load_root_certificates()?,
-        drivers: Some(DriverConfig {
+        drivers: Some(DriverProcessConfig {
             // `/proc/self/exe` refers to the running binary even after an upgrade has replaced the file.
             program: "/proc/self/exe".into(),
             attempts_max: config.delivery.concurrency,
@@ -207,7 +207,7 @@ async fn start_components(config: Config, environment: NodeEnvironment) -> Resul
     let delivery = DeliveryHandle::start(
         config.node_id,
         replica.clone(),
-        LinkCache::new(
+        DestinationClientCache::new(
             net.clone(),
             endpoints.clone(),
             replica.clone(),
@@ -225,14 +225,14 @@ async fn start_components(config: Config, environment: NodeEnvironment) -> Resul
     background.push(tokio::spawn(
         supervisor.supervise_fallible("the outbound network monitor", monitor),
     ));
-    let verifying = upkeep::verify::run(replica.clone(), config.state.verify_every);
+    let verifying = upkeep::verify::run_periodic_state_comparison(replica.clone(), config.state.verify_every);
     background.push(tokio::spawn(
         supervisor.supervise_fallible("the state comparison scheduler", verifying),
     ));
     let limits = OperationLimits {
         payload_bytes_max: config.publish.payload_bytes_max,
     };
-    let tester = DestinationTester::new(config.delivery.attempt_timeout);
+    let tester = DestinationTestLimiter::new(config.delivery.attempt_timeout);
     let operations = ApiOperations::new(
         replica.clone(),
         net,
@@ -241,7 +241,7 @@ async fn start_components(config: Config, environment: NodeEnvironment) -> Resul
         tester,
         scripts,
     );
-    let keyless = operations.keyless_without_issuer().clone();
+    let keyless = operations.keyless_count_while_issuer_off().clone();
     let gauge_task = gauges::run(replica.clone(), Arc::clone(&keyring), keyless, metrics_handle);
     background.push(tokio::spawn(supervisor.supervise("housekeeping", gauge_task)));
     let jobs = upkeep::jobs::run(operations.clone());

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pushrail_console::SIGN_ON_START;
-use pushrail_console::backend::{SignOnCallback, SignOnStart};
+use pushrail_console::backend::{SignOnCallback, StartedSignOn};
 use tokio::sync::Semaphore;
 use tracing::{info, warn};
 
@@ -59,7 +59,7 @@ pub enum SetupError {
 }
 
 /// Checks the files that the configuration names, without contacting the provider.
-pub fn check(config: &SignOnConfig) -> Result<(), SetupError> {
+pub fn check_configured_files(config: &SignOnConfig) -> Result<(), SetupError> {
     SingleSignOn::new(config, Arc::default()).map(drop)
 }
 
@@ -93,16 +93,16 @@ impl SingleSignOn {
     }
 
     /// Starts a sign-in that leads to the console page `next`.
-    pub(crate) async fn start(&self, next: &str) -> Result<SignOnStart, SignOnError> {
+    pub(crate) async fn start_sign_in(&self, next: &str) -> Result<StartedSignOn, SignOnError> {
         let pending = PendingSignIn::new(next, now_seconds());
         let cookie = pending.to_cookie(&self.keyring).ok_or(SignOnError::Keyring)?;
         let provider = self.run_with_limits(OidcProvider::discover(&self.config, &self.client));
         let url = provider.await?.authorization_url(&pending);
-        Ok(SignOnStart { url, cookie })
+        Ok(StartedSignOn { url, cookie })
     }
 
     /// Finishes a sign-in. Returns the person, who has a role, and the console page to open.
-    pub(crate) async fn finish(
+    pub(crate) async fn finish_sign_in(
         &self,
         callback: &SignOnCallback<'_>,
     ) -> Result<(SsoUser, String), SignOnError> {

@@ -25,7 +25,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 static QUEUE: LogQueue = LogQueue::new();
 
 /// Starts the process log. Does nothing if the log is already running.
-pub fn start(config: &LogConfig) {
+pub fn start_logging(config: &LogConfig) {
     start_writer();
     std::panic::set_hook(Box::new(log_panic));
     let terminal = io::stderr().is_terminal();
@@ -34,7 +34,7 @@ pub fn start(config: &LogConfig) {
         LogFormat::Human => false,
         LogFormat::Auto => !terminal,
     };
-    let filter = EnvFilter::try_new(targets::with_current_paths(&config.level));
+    let filter = EnvFilter::try_new(targets::with_moved_module_directives(&config.level));
     let filter = filter.unwrap_or_else(|_| EnvFilter::new("info"));
     let lines = tracing_subscriber::fmt()
         .with_env_filter(filter)
@@ -81,7 +81,7 @@ fn start_writer() {
         let thread = std::thread::Builder::new().name("log".to_owned());
         // Ignore a failure to spawn the thread. A node cannot run without threads anyway, and its exit code then
         // reports the failure.
-        drop(thread.spawn(|| QUEUE.write_to(io::stderr())));
+        drop(thread.spawn(|| QUEUE.run_write_loop(io::stderr())));
     });
 }
 

@@ -60,8 +60,8 @@ pub fn check_environment() -> Result<(), TracesError> {
 
 /// Starts to export spans, if the environment asks for it. A node runs without traces if a variable is invalid, because
 /// a platform may set the variables for all of its programs, with values that only some of them support.
-pub(crate) fn start(node: NodeId) {
-    if let Err(error) = try_start(node) {
+pub(crate) fn start_span_export(node: NodeId) {
+    if let Err(error) = try_start_span_export(node) {
         error!(error = %error_chain(&error), "traces are not exported");
     }
 }
@@ -79,7 +79,7 @@ pub(crate) fn flush() {
     }
 }
 
-fn try_start(node: NodeId) -> Result<(), TracesError> {
+fn try_start_span_export(node: NodeId) -> Result<(), TracesError> {
     let Some(settings) = ExportSettings::from_env()? else {
         return Ok(());
     };

@@ -58,7 +58,7 @@ pub(crate) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
         reason = run_retention(replica.clone(), &pause) => reason,
         never = pause.watch(&replica) => match never {},
         // Changes to settings are completed independently of the hourly retention run.
-        reason = settings::run(replica.clone(), keyring) => reason,
+        reason = settings::run_settings_upkeep(replica.clone(), keyring) => reason,
     }
 }
 
@@ -67,8 +67,8 @@ async fn run_retention(replica: Replica, pause: &DisablePause) -> String {
     let mut repeat_at = Instant::now();
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let now = replica.lease().state_now();
-        let Some(leadership) = replica.leadership().filter(|_| now > Timestamp::ZERO) else {
+        let now = replica.lease().state_time_now();
+        let Some(leadership) = replica.leader_view().filter(|_| now > Timestamp::ZERO) else {
             last_run = LastRetentionRun::default();
             continue;
         };
@@ -80,7 +80,7 @@ async fn run_retention(replica: Replica, pause: &DisablePause) -> String {
         }
         let due = last_run.due_work(leadership.term, now);
         // A restored cluster's data is not changed until the cluster is resumed.
-        if !due.any || replica.is_awaiting_resume() {
+        if !due.any || replica.is_paused_after_restore() {
             continue;
         }
         match apply_retention(&replica, pause, leadership.term, now, due.daily).await {
@@ -163,7 +163,7 @@ async fn apply_retention(
     // If dead letters have just expired, check the retained events too. An event may have been kept only for one of
     // those dead letters.
     let retained = if include_daily || dead_letters > 0 {
-        retained::delete_unneeded(&retention).await?
+        retained::delete_unneeded_events(&retention).await?
     } else {
         0
     };

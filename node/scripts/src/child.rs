@@ -79,7 +79,7 @@ impl ScriptProcess {
         .await
         {
             Ok(Ok(reply)) if (1..=request.runs.len()).contains(&reply.results.len()) => Ok(reply),
-            Ok(_) if self.was_killed().await => {
+            Ok(_) if self.was_killed_externally().await => {
                 Err(ScriptError::Unavailable("the script process was killed".into()))
             }
             Ok(_) => Err(ScriptFailure::new("the script crashed the JavaScript engine").into()),
@@ -103,7 +103,7 @@ impl ScriptProcess {
 
     /// Returns `true` if an external signal killed the child, for example one from a service manager. Returns `false`
     /// if the child crashed, exited by itself or is still running.
-    async fn was_killed(&mut self) -> bool {
+    async fn was_killed_externally(&mut self) -> bool {
         let Ok(Ok(status)) = timeout(REPLY_TIMEOUT, self.process.wait()).await else {
             return false;
         };

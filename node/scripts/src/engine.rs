@@ -19,7 +19,7 @@ use super::runtime::{
     EvalError, catch_errors, evaluate, json_output, new_context, parse_payload, payload_text,
     resolve_promise, text_output,
 };
-use super::syntax::{ScriptForm, classify};
+use super::syntax::{ScriptForm, detect_script_form};
 use super::watchdog::with_cpu_limit;
 
 type PersistentFunction = Persistent<Function<'static>>;
@@ -31,7 +31,7 @@ pub(crate) struct TenantEngine {
     /// The compiled scripts, indexed by `ScriptKind` and then keyed by source code.
     compiled: [HashMap<String, CompiledScript>; 2],
     source_bytes: usize,
-    realm: Option<ExpressionRealm>,
+    realm: Option<SharedJsContext>,
     time_since_measured: Duration,
 }
 
@@ -63,7 +63,7 @@ impl TenantEngine {
                 }
                 (CompiledScript::Expression(function), Some(event)) if run.kind() == ScriptKind::Filter => {
                     let matched = self
-                        .get_or_create_realm(event.payload.len())?
+                        .get_or_create_js_context(event.payload.len())?
                         .run_filter(&function, source, event, is_shared)?;
                     return Ok(RunResult {
                         matched,
@@ -71,7 +71,7 @@ impl TenantEngine {
                     });
                 }
                 (CompiledScript::Expression(function), Some(event)) => self
-                    .get_or_create_realm(event.payload.len())?
+                    .get_or_create_js_context(event.payload.len())?
                     .run_transform(function, source, event)?,
                 (CompiledScript::Program, Some(event)) => handler::run_transform(source, &run.target, event)?,
             };
@@ -108,10 +108,10 @@ impl TenantEngine {
         if let Some(compiled) = self.compiled[kind as usize].get(source) {
             return Ok(compiled.clone());
         }
-        let compiled = match with_cpu_limit(cpu_time_max(0), || classify(kind, source))? {
+        let compiled = match with_cpu_limit(cpu_time_max(0), || detect_script_form(kind, source))? {
             ScriptForm::Program => CompiledScript::Program,
             ScriptForm::Expression(text) => {
-                CompiledScript::Expression(self.get_or_create_realm(0)?.compile(kind, text)?)
+                CompiledScript::Expression(self.get_or_create_js_context(0)?.compile(kind, text)?)
             }
         };
         self.source_bytes += source.len();
@@ -121,8 +121,11 @@ impl TenantEngine {
 
     /// Returns the shared JavaScript context, and creates it if necessary. Sets the context's memory limit according to
     /// `payload_bytes`.
-    fn get_or_create_realm(&mut self, payload_bytes: usize) -> Result<&mut ExpressionRealm, ScriptFailure> {
-        let realm = self.realm.take().map_or_else(ExpressionRealm::new, Ok)?;
+    fn get_or_create_js_context(
+        &mut self,
+        payload_bytes: usize,
+    ) -> Result<&mut SharedJsContext, ScriptFailure> {
+        let realm = self.realm.take().map_or_else(SharedJsContext::new, Ok)?;
         if realm.shared_input.is_none() {
             realm
                 .context
@@ -134,7 +137,7 @@ impl TenantEngine {
 }
 
 /// The long-lived JavaScript context in which a tenant's expressions run. Its built-in objects are frozen.
-struct ExpressionRealm {
+struct SharedJsContext {
     // Order: `context` is declared last, so that JavaScript values are dropped before their runtime.
     /// The current event as a frozen JavaScript object. It is kept so that several filters can read it without parsing
     /// it again.
@@ -143,7 +146,7 @@ struct ExpressionRealm {
     context: Context,
 }
 
-impl ExpressionRealm {
+impl SharedJsContext {
     fn new() -> Result<Self, ScriptFailure> {
         let context = new_context(0)?;
         let freeze_input = context.with(|ctx| {

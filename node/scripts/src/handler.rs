@@ -46,7 +46,11 @@ pub(crate) fn run_transform(
                     ..TransformOutput::default()
                 });
             }
-            read_request_overrides(&returned, target, read_body(&returned, event, is_json)?)
+            read_request_overrides(
+                &returned,
+                target,
+                read_returned_payload(&returned, event, is_json)?,
+            )
         };
         with_cpu_limit(cpu_time_max(event.payload.len()), || {
             catch_errors(&ctx, source, call)
@@ -91,7 +95,7 @@ fn build_webhook_object<'js>(
     Ok(webhook)
 }
 
-fn read_body(
+fn read_returned_payload(
     returned: &Object<'_>,
     event: &ScriptEvent,
     is_json: bool,

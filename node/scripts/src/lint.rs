@@ -14,8 +14,8 @@ use super::failure::ScriptFailure;
 use super::limits::LINT_TIME;
 use super::messages::ScriptKind;
 use super::runtime::{evaluate, new_context};
-use super::syntax::{ScriptForm, check_syntax, classify};
-use super::watchdog::{is_expired, with_cpu_limit};
+use super::syntax::{ScriptForm, check_syntax, detect_script_form};
+use super::watchdog::{is_cpu_limit_exceeded, with_cpu_limit};
 
 /// The variables that a filter can use.
 const VARIABLES: [&str; 4] = ["data", "type", "attributes", "time"];
@@ -37,7 +37,7 @@ const UNUSED_NAME: &str = "$unused$name$";
 /// Checks a filter whose syntax is valid.
 pub(crate) fn check_filter(source: &str) -> Result<(), ScriptFailure> {
     let found = with_cpu_limit(LINT_TIME, || {
-        let ScriptForm::Expression(text) = classify(ScriptKind::Filter, source)? else {
+        let ScriptForm::Expression(text) = detect_script_form(ScriptKind::Filter, source)? else {
             return Ok(None);
         };
         Ok(new_context(0)?.with(|ctx| {
@@ -55,7 +55,7 @@ pub(crate) fn check_filter(source: &str) -> Result<(), ScriptFailure> {
 }
 
 /// Whether `text` is an expression in the body of a function that is introduced by `keyword`.
-fn is_expression_in(ctx: &Ctx<'_>, keyword: &str, text: &str) -> bool {
+fn is_expression_in_function(ctx: &Ctx<'_>, keyword: &str, text: &str) -> bool {
     check_syntax(
         ctx,
         &format!("'use strict'; throw 0; ({keyword} () {{ ("),
@@ -70,12 +70,12 @@ fn is_expression_in(ctx: &Ctx<'_>, keyword: &str, text: &str) -> bool {
 /// Each candidate is replaced by a `yield`. If the result still parses in an ordinary function, the candidate is in a
 /// string, a comment or a regular expression. If it parses only in a generator, it is outside all nested functions.
 fn find_mistaken_assignment(ctx: &Ctx<'_>, text: &str) -> Option<String> {
-    if !is_expression_in(ctx, "function", text) {
+    if !is_expression_in_function(ctx, "function", text) {
         return None;
     }
-    let is_code = |probe: &str| !is_expression_in(ctx, "function", probe);
-    let is_outermost = |probe: &str| is_expression_in(ctx, "function*", probe);
-    for (index, _) in text.match_indices('=').take_while(|_| !is_expired()) {
+    let is_code = |probe: &str| !is_expression_in_function(ctx, "function", probe);
+    let is_outermost = |probe: &str| is_expression_in_function(ctx, "function*", probe);
+    for (index, _) in text.match_indices('=').take_while(|_| !is_cpu_limit_exceeded()) {
         let before = text.get(..index)?;
         let after = text.get(index + 1..)?;
         let is_shift = before.ends_with("<<") || before.ends_with(">>");
@@ -95,7 +95,7 @@ fn find_mistaken_assignment(ctx: &Ctx<'_>, text: &str) -> Option<String> {
         }
     }
     let steps = text.match_indices("++").chain(text.match_indices("--"));
-    for (index, step) in steps.take_while(|_| !is_expired()) {
+    for (index, step) in steps.take_while(|_| !is_cpu_limit_exceeded()) {
         let before = text.get(..index)?;
         let after = text.get(index + 2..)?;
         let probes = ["[yield]", "[yield]+"].map(|probe| format!("{before}{probe}{after}"));
@@ -151,10 +151,11 @@ fn is_condition(context: &str, target: &str, value: &str) -> bool {
 /// Detects a filter that is an arrow function. The test is that an arrow function cannot follow an operator, so `0 +
 /// filter` does not parse.
 fn detect_arrow_function(ctx: &Ctx<'_>, text: &str) -> Option<String> {
-    let is_function = text.contains("=>") && !is_expression_in(ctx, "function", &format!("0 + {text}"));
+    let is_function =
+        text.contains("=>") && !is_expression_in_function(ctx, "function", &format!("0 + {text}"));
     let reason =
         "a filter must be a condition, not a function; write only the condition, such as `data.total >= 100`";
-    (is_function && is_expression_in(ctx, "function", text)).then(|| reason.to_owned())
+    (is_function && is_expression_in_function(ctx, "function", text)).then(|| reason.to_owned())
 }
 
 /// Finds an undefined name: one that is not a predefined filter variable, not a global, and not declared in the filter.
@@ -164,12 +165,14 @@ fn find_undefined_name(ctx: &Ctx<'_>, text: &str) -> Option<String> {
     let words = text.split(|character| !is_identifier_char(character));
     let names: Vec<&str> = words
         .filter(|word| !word.is_empty() && seen.insert(*word))
-        .take_while(|_| !is_expired())
+        .take_while(|_| !is_cpu_limit_exceeded())
         .filter(|word| !ctx.globals().contains_key(*word).unwrap_or(true))
         // Skip numbers and reserved words, which cannot be the name of a parameter.
         .filter(|word| check_syntax(ctx, "'use strict'; throw 0; (function (", word, ") {})").is_ok())
         .collect();
-    let mut chunks = names.chunks(NAMES_PER_COMPILATION).take_while(|_| !is_expired());
+    let mut chunks = names
+        .chunks(NAMES_PER_COMPILATION)
+        .take_while(|_| !is_cpu_limit_exceeded());
     chunks
         .find_map(|names| first_free_variable(ctx, text, names))
         .map(undefined_name_message)

@@ -43,7 +43,7 @@ pub(crate) fn new_context(payload_bytes: usize) -> Result<Context, ScriptFailure
     let runtime = Runtime::new().map_err(|_| ScriptFailure::out_of_memory())?;
     runtime.set_memory_limit(memory_bytes_max(payload_bytes));
     runtime.set_max_stack_size(STACK_BYTES_MAX);
-    runtime.set_interrupt_handler(Some(Box::new(watchdog::is_expired)));
+    runtime.set_interrupt_handler(Some(Box::new(watchdog::is_cpu_limit_exceeded)));
     let context = Context::full(&runtime).map_err(|_| ScriptFailure::out_of_memory())?;
     context.with(|ctx| catch_errors(&ctx, "", || Ok(ctx.eval::<(), _>(PRELUDE)?)))?;
     Ok(context)
@@ -99,7 +99,7 @@ pub(crate) fn resolve_promise(value: Value<'_>) -> Result<Value<'_>, EvalError> 
 /// Runs all pending promise callbacks. It stops early only if the time limit has passed, in which case the runtime is
 /// dropped along with the remaining callbacks.
 fn run_pending_jobs(ctx: &Ctx<'_>) {
-    while ctx.drain_jobs().is_err() && !watchdog::is_expired() {}
+    while ctx.drain_jobs().is_err() && !watchdog::is_cpu_limit_exceeded() {}
 }
 
 /// Converts a thrown JavaScript value to a `ScriptFailure`. Reading the value may run getters that the script defined,

@@ -18,7 +18,7 @@ pub(crate) enum ScriptForm<'a> {
 }
 
 /// Determines whether `source` is an expression or a program. If it is neither, returns its syntax error.
-pub(crate) fn classify(kind: ScriptKind, source: &str) -> Result<ScriptForm<'_>, ScriptFailure> {
+pub(crate) fn detect_script_form(kind: ScriptKind, source: &str) -> Result<ScriptForm<'_>, ScriptFailure> {
     let code = skip_trivia(source);
     if code.is_empty() {
         return Err(ScriptFailure::new("the script is empty"));
@@ -79,7 +79,7 @@ fn find_expression<'a, 'js>(ctx: &Ctx<'js>, source: &'a str) -> Result<&'a str, 
     let splits = source.match_indices(';').map(|(index, _)| source.split_at(index));
     // Check the time limit before trying each semicolon. Each try parses the source again, and the engine does not
     // check the limit while it parses.
-    let splits = splits.take_while(|_| !watchdog::is_expired());
+    let splits = splits.take_while(|_| !watchdog::is_cpu_limit_exceeded());
     let mut candidates = splits.filter(|(_, rest)| skip_trivia(rest).is_empty());
     check(source).or_else(|error| candidates.find_map(|(text, _)| check(text).ok()).ok_or(error))
 }

@@ -43,7 +43,7 @@ pub(crate) fn with_cpu_limit<T>(
 }
 
 /// Whether the running script has used up its time.
-pub(crate) fn is_expired() -> bool {
+pub(crate) fn is_cpu_limit_exceeded() -> bool {
     lock_timer().is_some_and(|timer| cpu_time() > timer.deadline)
 }
 

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 
 use pushrail_api::ClientError;
 use pushrail_api::convert;
-use pushrail_core::keyring::required_keys::needed_keys;
+use pushrail_core::keyring::required_keys::key_names_in_use;
 use pushrail_machine::digest::digest;
 use pushrail_machine::query;
 use pushrail_machine::store::StoreError;
@@ -104,12 +104,12 @@ impl StateSummary {
     /// Computes the summary of a state. This reads every row, so it also verifies the database's checksums.
     pub(crate) fn from_view(view: &StateView) -> Result<Self, StoreError> {
         Ok(Self {
-            term: view.token().term,
-            index: view.applied().0,
-            format: query::format(view)?,
-            time: convert::rfc3339(query::clock(view)?),
+            term: view.consistency_token().term,
+            index: view.applied_index().0,
+            format: query::data_format(view)?,
+            time: convert::rfc3339(query::cluster_time(view)?),
             digest: digest(view)?.to_string(),
-            credential_keys: needed_keys(view)?,
+            credential_keys: key_names_in_use(view)?,
         })
     }
 
@@ -135,8 +135,8 @@ impl Manifest {
             )));
         }
         for file in &manifest.files {
-            check_name(&file.name)?;
-            check_name(&file.checksum)?;
+            check_safe_file_name(&file.name)?;
+            check_safe_file_name(&file.checksum)?;
         }
         Ok(manifest)
     }
@@ -155,7 +155,7 @@ impl Manifest {
 
 /// Passes the content of `file` from `reader` to `consume`, and then verifies its checksum. `origin` names the file or
 /// object for error messages.
-fn read_checked(
+fn read_and_verify_checksum(
     file: &StoredFile,
     origin: &str,
     reader: impl Read,
@@ -180,7 +180,7 @@ fn read_checked(
 }
 
 /// Reads the small text file that the flag or variable `name` refers to.
-fn read_setting(name: &str, path: &Path) -> Result<String, BackupError> {
+fn read_setting_file(name: &str, path: &Path) -> Result<String, BackupError> {
     // Do not repeat a secret key that was passed instead of a file name.
     if path.to_string_lossy().contains("AGE-SECRET-KEY") {
         return Err(BackupError::Invalid(format!(
@@ -206,7 +206,7 @@ fn io_error_at(path: &Path) -> impl Fn(io::Error) -> BackupError {
 }
 
 /// Rejects a file name that could refer to a path outside its directory, such as `../x`.
-fn check_name(name: &str) -> Result<(), BackupError> {
+fn check_safe_file_name(name: &str) -> Result<(), BackupError> {
     if Path::new(name).file_name().is_some_and(|last| last == name) {
         return Ok(());
     }

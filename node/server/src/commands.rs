@@ -16,7 +16,7 @@ use clap::{Args, Command, CommandFactory as _, FromArgMatches as _, Parser, Subc
 use pushrail_cli::connection_args::ConnectionArgs;
 use pushrail_cli::error::CliError;
 use pushrail_cli::session::Session;
-use pushrail_cli::{cluster, doctor, profile, run_client};
+use pushrail_cli::{cluster, doctor, profile, run_on_single_thread};
 use pushrail_core::config::load::NodeFlags;
 use pushrail_core::serve;
 
@@ -138,8 +138,8 @@ pub fn main() -> ExitCode {
         }
         Some(_) | None => {}
     }
-    if let Err(error) = profile::apply(std::env::args_os().collect()) {
-        return error.report();
+    if let Err(error) = profile::reexec_with_selected_profile(std::env::args_os().collect()) {
+        return error.print_to_stderr();
     }
     let matches = ignore_value_case(Cli::command()).get_matches();
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
@@ -148,22 +148,22 @@ pub fn main() -> ExitCode {
         RootCommand::Sandbox(flags) => sandbox::main(&flags),
         RootCommand::Cluster(noun) => {
             let connection = match noun.verb {
-                ClusterSubcommand::Restore(_) => noun.connection.into_offline(),
+                ClusterSubcommand::Restore(_) => noun.connection.for_offline_command(),
                 ClusterSubcommand::Client(_) | ClusterSubcommand::Backup(_) => noun.connection,
             };
-            run_client(connection, |session| Box::pin(run_cluster(session, noun.verb)))
+            run_on_single_thread(connection, |session| Box::pin(run_cluster(session, noun.verb)))
         }
         RootCommand::Doctor(doctor) => {
             let connection = match doctor.data_dir {
-                Some(_) => doctor.connection.into_offline(),
+                Some(_) => doctor.connection.for_offline_command(),
                 None => doctor.connection,
             };
-            run_client(connection, |session| {
+            run_on_single_thread(connection, |session| {
                 Box::pin(run_doctor(session, doctor.data_dir, doctor.before_stopping))
             })
         }
         RootCommand::Client(verb) => pushrail_cli::run(verb),
-        RootCommand::Relay(noun) => run_client(noun.connection, |session| {
+        RootCommand::Relay(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(relay::run(session, noun.source))
         }),
         RootCommand::Config(noun) => config::run(noun.verb),
@@ -173,7 +173,7 @@ pub fn main() -> ExitCode {
     };
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => error.report(),
+        Err(error) => error.print_to_stderr(),
     }
 }
 
@@ -204,7 +204,7 @@ async fn run_doctor(
         (None, Some(node)) => doctor::diagnose_before_stopping(&session.client, node).await?,
         (None, None) => doctor::diagnose(&session.client).await?,
     };
-    doctor::print_and_check(session, &report)
+    doctor::print_report_and_fail_on_error(session, &report)
 }
 
 #[cfg(test)]

@@ -71,7 +71,7 @@ pub(crate) struct RelayOptions {
 pub(crate) async fn run(session: &mut Session, source: RelaySource) -> Result<(), CliError> {
     let RelaySource::Postgres(options) = source;
     if options.print_schema {
-        return session.write(
+        return session.write_stdout(
             options
                 .table
                 .render_sql(include_str!("relay/schema.sql"))
@@ -87,7 +87,7 @@ pub(crate) async fn run(session: &mut Session, source: RelaySource) -> Result<()
         let served = probes.serve(address).await;
         served.map_err(|error| CliError::new(format!("listen on {address}"), error.to_string()))?;
     }
-    telemetry::start(&LogConfig {
+    telemetry::start_logging(&LogConfig {
         format: LogFormat::Auto,
         level: "info".to_owned(),
     });

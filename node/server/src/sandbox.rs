@@ -110,7 +110,7 @@ pub enum SandboxError {
 
 /// Runs a sandbox until Ctrl-C, and then exits the process.
 pub fn main(flags: &SandboxFlags) -> ! {
-    telemetry::start(&LogConfig {
+    telemetry::start_logging(&LogConfig {
         format: LogFormat::Auto,
         level: flags.log_level.clone(),
     });
@@ -213,7 +213,7 @@ impl Sandbox {
             };
             nodes.push(Box::pin(serve::start(config, environment)).await?);
         }
-        setup::create_all(&directory.ports.nodes, &receiver.webhook_url()).await?;
+        setup::create_missing_objects(&directory.ports.nodes, &receiver.webhook_url()).await?;
         Ok(Self {
             receiver,
             supervisor,
@@ -231,7 +231,7 @@ impl Sandbox {
     }
 
     async fn stop(self) {
-        self.supervisor.stop();
+        self.supervisor.allow_task_exits();
         // Stop the receiver first. Otherwise the nodes' shutdown would wait for the receiver's deliberately slow
         // responses.
         self.receiver.stop().await;

@@ -24,7 +24,7 @@ const REQUEST_BYTES_MAX: usize = 5 * 1024 * 1024;
 
 impl Client {
     /// Sends `request` until a node returns a final response, or the deadline passes.
-    pub(super) async fn call<Req, Res, F>(
+    pub(super) async fn call_with_retries<Req, Res, F>(
         &self,
         repeat: Idempotency,
         request: Req,
@@ -160,7 +160,7 @@ impl FailedTries {
     }
 
     fn add(&mut self, node: &NodeChannel, status: Status) {
-        self.may_have_applied |= outcome::write_acceptance(&status) == Accepted::Unknown;
+        self.may_have_applied |= outcome::acceptance_after_write_error(&status) == Accepted::Unknown;
         let outcome = TryOutcome::from_status(&status);
         let mut reason = outcome::describe_error(&status);
         // If this address has never responded, it may be an HTTP/1 server, which closes gRPC connections without a

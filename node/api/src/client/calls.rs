@@ -18,7 +18,8 @@ pub trait ApiRequest: prost::Name {
 
     /// Returns the method's gRPC path, such as `/pushrail.v1.Tenants/Get`.
     fn path() -> &'static str {
-        access::path_for_request(Self::NAME).expect("every request in the table belongs to a method")
+        access::method_path_for_request_type(Self::NAME)
+            .expect("every request in the table belongs to a method")
     }
 }
 
@@ -47,7 +48,7 @@ macro_rules! calls {
                 pub async fn $name(&self, mut request: $request) -> Result<$response, ClientError> {
                     let prepare: fn(&mut $request) -> Idempotency = retry_rule!($rule);
                     let repeat = prepare(&mut request);
-                    self.call(repeat, request, |channel, request| async move {
+                    self.call_with_retries(repeat, request, |channel, request| async move {
                         let mut client = $module::$client::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX);
                         client.$rpc(request).await
                     })
@@ -293,7 +294,7 @@ impl Client {
         request: PublishBatchRequest,
     ) -> Result<PublishBatchResponse, ClientError> {
         let repeat = publish_idempotency(request.events.iter());
-        self.call(repeat, request, |channel, request| async move {
+        self.call_with_retries(repeat, request, |channel, request| async move {
             let mut client = PublisherClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX);
             let response = client.publish_batch(request).await?;
             match outcome::retryable_batch_error(&response.get_ref().results) {

@@ -38,7 +38,7 @@ impl TryOutcome {
     pub(super) fn from_status(status: &Status) -> Self {
         let ours = failure::reason(status).is_some();
         if is_caused_by::<tonic::ConnectError>(status)
-            || was_left_unread(status)
+            || closed_before_request_was_read(status)
             || (!ours && status.code() == Code::Unimplemented)
         {
             return Self::NotReceived;
@@ -79,7 +79,7 @@ pub(super) fn needs_reconfiguration(status: &Status) -> bool {
 }
 
 /// Whether a write with this error may have taken effect.
-pub(super) fn write_acceptance(status: &Status) -> Accepted {
+pub(super) fn acceptance_after_write_error(status: &Status) -> Accepted {
     match TryOutcome::from_status(status) {
         TryOutcome::NotReceived => Accepted::No,
         TryOutcome::Lost(_) => Accepted::Unknown,
@@ -106,7 +106,7 @@ pub(super) fn retryable_batch_error(results: &[PublishResult]) -> Option<Status>
         if !is_retryable_code(status.code()) {
             return None;
         }
-        if stuck.is_none() || write_acceptance(&status) == Accepted::Unknown {
+        if stuck.is_none() || acceptance_after_write_error(&status) == Accepted::Unknown {
             stuck = Some(status);
         }
     }
@@ -163,7 +163,7 @@ fn find_cause<E: Error + 'static>(status: &Status) -> Option<&E> {
 /// Returns whether the connection was closed before the node read the call. HTTP/2 guarantees that the call was not
 /// read if the server refused its stream, or if a graceful GOAWAY frame marked the stream as unprocessed. A request
 /// that `hyper` canceled was not read either, because `hyper` only cancels requests that it has not begun to send.
-fn was_left_unread(status: &Status) -> bool {
+fn closed_before_request_was_read(status: &Status) -> bool {
     let unsent = find_cause::<hyper::Error>(status).is_some_and(hyper::Error::is_canceled);
     let left_out = find_cause::<h2::Error>(status).is_some_and(|error| {
         let reason = error.reason();
@@ -255,7 +255,7 @@ mod tests {
             (Status::unimplemented(""), Accepted::No),
         ];
         for (status, expected) in table {
-            assert_eq!(write_acceptance(&status), expected, "{status:?}");
+            assert_eq!(acceptance_after_write_error(&status), expected, "{status:?}");
         }
     }
 
@@ -271,7 +271,7 @@ mod tests {
             result: Some(publish_result::Result::Accepted(Default::default())),
         };
         let acceptance = |results: &[PublishResult]| {
-            retryable_batch_error(results).map(|status| super::write_acceptance(&status))
+            retryable_batch_error(results).map(|status| super::acceptance_after_write_error(&status))
         };
 
         assert_eq!(acceptance(&[no.clone(), no.clone()]), Some(Accepted::No));

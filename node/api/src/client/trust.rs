@@ -43,7 +43,7 @@ impl Trust {
         }
     }
 
-    pub(super) fn config(&self, handshake: Duration) -> ClientTlsConfig {
+    pub(super) fn to_tls_config(&self, handshake: Duration) -> ClientTlsConfig {
         let config = ClientTlsConfig::new().timeout(handshake);
         match &self.authorities {
             Some(pem) => config.ca_certificate(Certificate::from_pem(pem)),

@@ -45,7 +45,7 @@ fn parse_message(descriptor: &MessageDescriptor, json: &Json, path: &str) -> Par
     match (descriptor.full_name(), json) {
         ("google.protobuf.Timestamp", Json::String(text)) => {
             let timestamp = text.parse::<prost_types::Timestamp>().ok();
-            return transcode(
+            return to_dynamic_message(
                 descriptor,
                 timestamp.as_ref(),
                 path,
@@ -57,7 +57,7 @@ fn parse_message(descriptor: &MessageDescriptor, json: &Json, path: &str) -> Par
             let text = json.as_str().unwrap_or_default();
             let with_units = || prost_types::Duration::try_from(crate::duration::parse(text)?).ok();
             let length = text.parse::<prost_types::Duration>().ok().or_else(with_units);
-            return transcode(
+            return to_dynamic_message(
                 descriptor,
                 length.as_ref(),
                 path,
@@ -95,7 +95,7 @@ fn only_field(descriptor: &MessageDescriptor) -> Option<FieldDescriptor> {
     fields.next().filter(|_| fields.next().is_none())
 }
 
-fn transcode<M: prost::Message>(
+fn to_dynamic_message<M: prost::Message>(
     descriptor: &MessageDescriptor,
     read: Option<&M>,
     path: &str,

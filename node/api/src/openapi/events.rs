@@ -8,7 +8,7 @@ use crate::openapi::schemas::string_schema_with_limits;
 use crate::openapi::{idempotency_key_parameter, operation_responses, tenant_parameter};
 
 /// Describes the endpoint whose body is the payload.
-pub(super) fn raw_payload_operation(receipt: &Json) -> Json {
+pub(super) fn publish_raw_payload_operation(receipt: &Json) -> Json {
     let query = |name: &str, schema: Json, description: &str| json!({ "name": name, "in": "query", "description": description, "schema": schema });
     let time = || json!({ "type": "string", "format": "date-time" });
     json!({
@@ -41,7 +41,7 @@ pub(super) fn raw_payload_operation(receipt: &Json) -> Json {
 }
 
 /// Describes the batch endpoint, whose body has one JSON object per line.
-pub(super) fn batch_operation() -> Json {
+pub(super) fn publish_batch_operation() -> Json {
     let content = |examples: [Json; 2]| {
         let text: String = examples.iter().map(|line| format!("{line}\n")).collect();
         json!({ "application/x-ndjson": { "schema": { "type": "string" }, "example": text } })

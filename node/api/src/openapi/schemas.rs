@@ -6,7 +6,7 @@ use prost_reflect::{EnumDescriptor, FieldDescriptor, Kind, MessageDescriptor};
 use pushrail_model::limits::EVENT_TYPE_BYTES_MAX;
 use serde_json::{Map, Value as Json, json};
 
-use crate::json::{enum_short_name, parsed_object_name, sole_list_field, sole_oneof};
+use crate::json::{enum_short_name, parsed_json_field_name, sole_oneof, waits_wrapper_list_field};
 use crate::openapi::comments::proto_comment;
 use crate::v1;
 
@@ -88,10 +88,10 @@ impl SchemaRegistry {
     }
 
     /// Returns a reference to the response schema of the message with this full name.
-    pub(super) fn response_ref(&mut self, full_name: &str) -> Json {
+    pub(super) fn response_schema_ref(&mut self, full_name: &str) -> Json {
         let message = crate::json::descriptor(full_name);
         message.map_or(json!({}), |message| {
-            self.message_ref(&message, SchemaDirection::Response)
+            self.message_schema_ref(&message, SchemaDirection::Response)
         })
     }
 
@@ -102,7 +102,7 @@ impl SchemaRegistry {
     }
 
     /// Returns a reference to a message's schema, which is generated on first use.
-    pub(super) fn message_ref(&mut self, message: &MessageDescriptor, side: SchemaDirection) -> Json {
+    pub(super) fn message_schema_ref(&mut self, message: &MessageDescriptor, side: SchemaDirection) -> Json {
         match message.full_name() {
             "google.protobuf.Timestamp" => return json!({ "type": "string", "format": "date-time" }),
             "google.protobuf.Duration" if side == SchemaDirection::Request => {
@@ -125,7 +125,7 @@ impl SchemaRegistry {
         if !self.0.contains_key(&name) {
             // Insert a placeholder first, because a message can contain itself.
             self.0.insert(name.clone(), Json::Null);
-            let schema = match (sole_oneof(message), sole_list_field(message)) {
+            let schema = match (sole_oneof(message), waits_wrapper_list_field(message)) {
                 (Some(choice), _) => self.oneof_schema(&name, choice.fields(), side),
                 (None, Some(list)) => self.field_schema(&list, side),
                 (None, None) => self.object_schema(message, side, &[]),
@@ -155,7 +155,7 @@ impl SchemaRegistry {
                 }
                 None => {
                     let mut schema = self.field_schema(&field, side);
-                    if side == SchemaDirection::Request && can_be_reset(message, &field) {
+                    if side == SchemaDirection::Request && is_reset_by_null(message, &field) {
                         schema = json!({ "anyOf": [schema, { "type": "null" }] });
                     }
                     let description = proto_comment(field.full_name());
@@ -164,7 +164,7 @@ impl SchemaRegistry {
                     }
                     properties.insert(field.name().to_owned(), schema);
                     if let Some(name) =
-                        parsed_object_name(&field).filter(|_| side == SchemaDirection::Response)
+                        parsed_json_field_name(&field).filter(|_| side == SchemaDirection::Response)
                     {
                         let description = format!(
                             "The value of `{}` as a JSON object. It is null if that value is empty or \
@@ -273,7 +273,7 @@ impl SchemaRegistry {
 
     fn type_schema(&mut self, kind: &Kind, side: SchemaDirection) -> Json {
         match kind {
-            Kind::Message(message) => self.message_ref(message, side),
+            Kind::Message(message) => self.message_schema_ref(message, side),
             Kind::Enum(choice) => {
                 let schema = json!({ "type": "string", "enum": enum_value_names(choice), "description": enum_description(choice) });
                 self.insert(&schema_name(choice.full_name()), schema)
@@ -309,7 +309,7 @@ fn schema_name(full_name: &str) -> String {
 }
 
 /// Whether null resets this field to its default, as it does in update requests (see [`crate::json::read`]).
-fn can_be_reset(message: &MessageDescriptor, field: &FieldDescriptor) -> bool {
+fn is_reset_by_null(message: &MessageDescriptor, field: &FieldDescriptor) -> bool {
     let has_flag = message
         .get_field_by_name(&format!("{}_reset", field.name()))
         .is_some();

@@ -5,7 +5,7 @@ use pushrail_api::private::SEALED;
 use pushrail_api::v1::{Attempt, ListAttemptsRequest};
 
 use crate::attempts::{AttemptFilters, describe_failure};
-use crate::connection_args::parse_text;
+use crate::connection_args::parse_non_empty;
 use crate::error::CliError;
 use crate::export::{self, ExportPage, ExportRow};
 use crate::format;
@@ -19,7 +19,7 @@ pub(crate) struct ExportAttemptsArgs {
     #[command(flatten)]
     filters: AttemptFilters,
     /// Only attempts for events of this type
-    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_non_empty)]
     event_type: Option<String>,
     #[command(flatten)]
     export: export::ExportFlags,

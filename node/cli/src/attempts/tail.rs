@@ -6,8 +6,8 @@ use clap::Args;
 use pushrail_api::v1::{Attempt, Consistency, ListAttemptsRequest, consistency};
 
 use crate::attempts::AttemptFilters;
-use crate::change_args::linearizable;
-use crate::connection_args::{OutputFormat, parse_text};
+use crate::change_args::linearizable_consistency;
+use crate::connection_args::{OutputFormat, parse_non_empty};
 use crate::error::CliError;
 use crate::filter_args::parse_time_flag;
 use crate::follow::{self, RetryingCaller};
@@ -27,7 +27,7 @@ pub(crate) struct TailArgs {
     #[command(flatten)]
     filters: AttemptFilters,
     /// Only attempts for events of this type
-    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_non_empty)]
     event_type: Option<String>,
     /// Start with the attempts recorded at or after this time, such as 10m (ago) or 08:26 [default: now]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
@@ -46,7 +46,7 @@ pub(super) async fn run(session: &Session, tail: TailArgs) -> Result<(), CliErro
         // uses that token to continue from the same position on another node.
         wait: Some(times::duration_to_proto(std::time::Duration::from_millis(1))),
         page_size: PAGE_SIZE,
-        consistency: linearizable(),
+        consistency: linearizable_consistency(),
         ..tail.filters.into_request()
     };
     follow::run_until_signal(follow_attempts(session, request)).await
@@ -87,7 +87,7 @@ async fn follow_attempts(session: &Session, mut request: ListAttemptsRequest) ->
 fn format_line(times: &TimeFormatter, attempt: &Attempt) -> String {
     let outcome = match &attempt.failure {
         None => "delivered".to_owned(),
-        Some(failure) => format::humanize(&format::cause(failure.cause)),
+        Some(failure) => format::humanize_enum_name(&format::cause(failure.cause)),
     };
     let status = attempt.status.map_or("-".to_owned(), |status| status.to_string());
     let took = times::duration_from_proto(attempt.took)
@@ -95,7 +95,7 @@ fn format_line(times: &TimeFormatter, attempt: &Attempt) -> String {
         .unwrap_or_default();
     let prefix = format!(
         "{}  {outcome:9}  {status:>3}  {took:>7}",
-        times.format_short(attempt.recorded)
+        times.format_without_offset(attempt.recorded)
     );
     let available = WIDTH.saturating_sub(prefix.len() + attempt.event.len() + 4);
     let destination = match attempt.destination.get(..available) {

@@ -128,7 +128,10 @@ impl<'a> LoadGenerator<'a> {
         } else {
             &webhooks[number % webhooks.len()]
         };
-        let mut payload = self.receiver.expect_event(webhook.behavior).into_bytes();
+        let mut payload = self
+            .receiver
+            .register_published_event(webhook.behavior)
+            .into_bytes();
         payload.extend(br#","total":120,"country":"CH","text":""#);
         let length = self.options.size - payload.len() - 2;
         let start = rand::random_range(0..TEXT_BYTES - length);

@@ -13,7 +13,7 @@ use hyper_util::rt::TokioIo;
 use serde::Serialize;
 
 use crate::bench::receiver::BenchReceiver;
-use crate::bench::{BenchOptions, to_cli_error};
+use crate::bench::{BenchOptions, cli_error_mapper};
 use crate::error::CliError;
 use crate::ports::loopback;
 
@@ -34,17 +34,18 @@ pub(super) struct MachineBaseline {
 pub(super) async fn measure_baseline(options: &BenchOptions) -> Result<MachineBaseline, CliError> {
     let payload = Bytes::from(vec![b'x'; options.size]);
     let time = options.time.min(TIME_MAX);
-    let syncs = tempfile::tempfile_in(&options.dir).and_then(|file| measure_sync_rate(file, &payload, time));
-    let fdatasync_per_second = syncs.map_err(to_cli_error(format!(
+    let syncs = tempfile::tempfile_in(&options.dir).and_then(|file| measure_fsync_rate(file, &payload, time));
+    let fdatasync_per_second = syncs.map_err(cli_error_mapper(format!(
         "write to the directory {} (--dir)",
         options.dir.display()
     )))?;
     let receiver = BenchReceiver::start(loopback(0), false, 1).await?;
     let started_at = Instant::now();
-    let senders = (0..CONNECTIONS).map(|_| post_until(receiver.address, &payload, started_at + time));
+    let senders =
+        (0..CONNECTIONS).map(|_| post_repeatedly_until(receiver.address, &payload, started_at + time));
     let requests = futures::future::try_join_all(senders)
         .await
-        .map_err(to_cli_error("send requests over loopback"))?;
+        .map_err(cli_error_mapper("send requests over loopback"))?;
     Ok(MachineBaseline {
         cores: std::thread::available_parallelism().map_or(1, usize::from),
         fdatasync_per_second,
@@ -52,7 +53,7 @@ pub(super) async fn measure_baseline(options: &BenchOptions) -> Result<MachineBa
     })
 }
 
-fn measure_sync_rate(mut file: std::fs::File, payload: &[u8], time: Duration) -> io::Result<f64> {
+fn measure_fsync_rate(mut file: std::fs::File, payload: &[u8], time: Duration) -> io::Result<f64> {
     let started_at = Instant::now();
     let mut syncs = 0.0;
     while started_at.elapsed() < time {
@@ -64,7 +65,11 @@ fn measure_sync_rate(mut file: std::fs::File, payload: &[u8], time: Duration) ->
 }
 
 /// Posts `payload` repeatedly on one connection until the time `until`, and returns the number of requests.
-async fn post_until(address: SocketAddr, payload: &Bytes, until: Instant) -> Result<f64, Box<dyn Error>> {
+async fn post_repeatedly_until(
+    address: SocketAddr,
+    payload: &Bytes,
+    until: Instant,
+) -> Result<f64, Box<dyn Error>> {
     let stream = tokio::net::TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;

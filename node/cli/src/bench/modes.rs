@@ -59,7 +59,7 @@ impl BenchRun<'_> {
         let load = LoadGenerator::new(self.client, self.tenants, self.receiver, self.options);
         self.prepare(mode, &load).await?;
         load.take_latencies();
-        self.receiver.take_handshakes();
+        self.receiver.take_tls_handshake_counts();
         let published = load.event_count();
         let arrived = self.receiver.arrived_count();
         let started_at = Instant::now();
@@ -90,12 +90,12 @@ impl BenchRun<'_> {
             cpu_ms_per_event: cpu.map(|cpu| per_event(cpu.nodes + cpu.benchmark)),
             node_cpu_ms_per_event: cpu.map(|cpu| per_event(cpu.nodes)),
             node_memory_bytes: self.nodes.and_then(LocalCluster::peak_memory_bytes),
-            tls_handshakes: self.receiver.take_handshakes(),
+            tls_handshakes: self.receiver.take_tls_handshake_counts(),
         };
         if self.nodes.is_none() {
             // The next benchmark mode uses the same cluster. Wait until this mode's backlog has been delivered, so that
             // it does not slow down the next mode.
-            self.drain().await?;
+            self.resume_and_drain_backlog().await?;
         }
         Ok(measured)
     }
@@ -105,12 +105,12 @@ impl BenchRun<'_> {
         // and opens the connections.
         load.publish_at_max_rate(CALLERS, iter::repeat_n(1, self.tenants.webhooks.len()))
             .await?;
-        self.receiver.await_all().await?;
+        self.receiver.wait_for_all_events().await?;
         if matches!(
             mode,
             BenchMode::Publish | BenchMode::PublishBatches | BenchMode::Drain
         ) {
-            self.tenants.pause(self.client).await?;
+            self.tenants.pause_webhooks(self.client).await?;
         }
         if mode == BenchMode::Drain {
             let BenchOptions { backlog, batch, .. } = *self.options;
@@ -133,16 +133,16 @@ impl BenchRun<'_> {
             BenchMode::PublishBatches | BenchMode::DeliverBatches => {
                 saturate(BATCH_CALLERS, self.options.batch).await
             }
-            BenchMode::Drain => self.drain().await,
+            BenchMode::Drain => self.resume_and_drain_backlog().await,
             BenchMode::Latency => {
                 load.publish_at_fixed_rate().await?;
-                self.receiver.await_all().await
+                self.receiver.wait_for_all_events().await
             }
         }
     }
 
-    async fn drain(&self) -> Result<(), CliError> {
-        self.tenants.resume(self.client).await?;
-        self.receiver.await_all().await
+    async fn resume_and_drain_backlog(&self) -> Result<(), CliError> {
+        self.tenants.resume_webhooks(self.client).await?;
+        self.receiver.wait_for_all_events().await
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use pushrail_api::{Client, ClientOptions, Patience, v1};
 use tempfile::TempDir;
 
-use crate::bench::{BenchOptions, to_cli_error};
+use crate::bench::{BenchOptions, cli_error_mapper};
 use crate::error::CliError;
 use crate::ports::{self, loopback};
 use crate::session::ErrorContext as _;
@@ -54,7 +54,7 @@ impl LocalCluster {
         let dir = tempfile::Builder::new()
             .prefix("pushrail-bench-")
             .tempdir_in(&options.dir);
-        let ports = ports::find_free(3 * count as usize).map_err(to_cli_error("start nodes"))?;
+        let ports = ports::find_free(3 * count as usize).map_err(cli_error_mapper("start nodes"))?;
         let member = |(ports, node): (&[u16], u64)| v1::MemberAddresses {
             node,
             client: loopback(ports[0]).to_string(),
@@ -65,7 +65,7 @@ impl LocalCluster {
         let mut nodes = Self {
             client: long_timeout_client(&members)?,
             processes: Vec::new(),
-            dir: dir.map_err(to_cli_error(format!(
+            dir: dir.map_err(cli_error_mapper(format!(
                 "write to the directory {}",
                 options.dir.display()
             )))?,
@@ -74,7 +74,7 @@ impl LocalCluster {
             .program
             .clone()
             .map_or_else(std::env::current_exe, Ok)
-            .map_err(to_cli_error("find the path of the pushrail executable"))?;
+            .map_err(cli_error_mapper("find the path of the pushrail executable"))?;
         let mut settings = vec![
             "delivery.allowed_networks=127.0.0.0/8".to_owned(),
             "log.level=error".to_owned(),
@@ -82,18 +82,18 @@ impl LocalCluster {
         if let Some(certificate) = trusted {
             let path = std::path::absolute(nodes.dir.path().join("receiver.pem"));
             let written = path.and_then(|path| fs::write(&path, certificate).map(|()| path));
-            let path = written.map_err(to_cli_error("write the receiver's certificate"))?;
+            let path = written.map_err(cli_error_mapper("write the receiver's certificate"))?;
             settings.push(format!("egress.ca_file={}", path.display()));
         }
         for member in &members {
             let process = spawn_node(&program, nodes.dir.path(), member, &settings);
             nodes
                 .processes
-                .push(process.map_err(to_cli_error(format!("run {}", program.display())))?);
+                .push(process.map_err(cli_error_mapper(format!("run {}", program.display())))?);
         }
         tokio::time::timeout(START_LIMIT, nodes.form_cluster(members))
             .await
-            .map_err(to_cli_error("form the cluster"))??;
+            .map_err(cli_error_mapper("form the cluster"))??;
         Ok(nodes)
     }
 

@@ -22,7 +22,7 @@ use tokio_rustls::rustls::crypto::ring::{Ticketer, default_provider};
 use tokio_rustls::rustls::{HandshakeKind, ServerConfig};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::bench::to_cli_error;
+use crate::bench::cli_error_mapper;
 use crate::error::CliError;
 
 /// The prefix of every payload.
@@ -124,10 +124,10 @@ impl BenchReceiver {
         let files = getrlimit(Resource::Nofile);
         let current = files.maximum;
         setrlimit(Resource::Nofile, Rlimit { current, ..files })
-            .map_err(to_cli_error("raise the limit on the number of open files"))?;
+            .map_err(cli_error_mapper("raise the limit on the number of open files"))?;
         let tls = uses_tls.then(|| self_signed_acceptor(address)).transpose();
         let (acceptor, certificate) = tls
-            .map_err(to_cli_error("create the receiver's certificate"))?
+            .map_err(cli_error_mapper("create the receiver's certificate"))?
             .unzip();
         let arrivals = Arc::default();
         let limit = current.and_then(|limit| usize::try_from(limit).ok());
@@ -139,8 +139,8 @@ impl BenchReceiver {
         };
         let mut listeners = Vec::new();
         for _ in 0..ports {
-            let listener = listen(address).map_err(to_cli_error(&action))?;
-            let bound = listener.local_addr().map_err(to_cli_error(&action))?;
+            let listener = listen(address).map_err(cli_error_mapper(&action))?;
+            let bound = listener.local_addr().map_err(cli_error_mapper(&action))?;
             let serving = accept_loop(
                 listener,
                 acceptor.clone(),
@@ -171,7 +171,7 @@ impl BenchReceiver {
 
     /// Records that an event is being published to a webhook with this behavior. Returns the start of the event's
     /// payload, which contains the number that identifies the event on arrival.
-    pub(super) fn expect_event(&self, behavior: WebhookBehavior) -> String {
+    pub(super) fn register_published_event(&self, behavior: WebhookBehavior) -> String {
         let is_accepted = matches!(behavior, WebhookBehavior::Instant | WebhookBehavior::Slow);
         let mut arrivals = lock(&self.arrivals);
         arrivals.expected += usize::from(is_accepted);
@@ -190,13 +190,13 @@ impl BenchReceiver {
     }
 
     /// Returns the number of TLS handshakes since the previous call, or `None` if the receiver does not use TLS.
-    pub(super) fn take_handshakes(&self) -> Option<HandshakeCounts> {
+    pub(super) fn take_tls_handshake_counts(&self) -> Option<HandshakeCounts> {
         let handshakes = std::mem::take(&mut lock(&self.arrivals).handshakes);
         self.certificate.is_some().then_some(handshakes)
     }
 
     /// Waits until all published events have arrived.
-    pub(super) async fn await_all(&self) -> Result<(), CliError> {
+    pub(super) async fn wait_for_all_events(&self) -> Result<(), CliError> {
         let all = lock(&self.arrivals).expected;
         let mut arrived = self.arrived_count();
         let mut since = Instant::now();

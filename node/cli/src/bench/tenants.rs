@@ -72,7 +72,7 @@ impl BenchTenants {
     /// Creates the tenants, their webhooks and their routes.
     pub(super) async fn create(&self, client: &Client, receiver: &BenchReceiver) -> Result<(), CliError> {
         let day = Some(times::duration_to_proto(RETENTION));
-        for_each(&self.ids, |id| async move {
+        try_for_each_concurrently(&self.ids, |id| async move {
             let request = v1::CreateTenantRequest {
                 tenant: id.clone(),
                 description: "Created by pushrail bench".to_owned(),
@@ -88,7 +88,7 @@ impl BenchTenants {
             created.with_action(|| format!("create tenant {id}"))
         })
         .await?;
-        for_each(&self.webhooks, |webhook| async move {
+        try_for_each_concurrently(&self.webhooks, |webhook| async move {
             let request = v1::CreateDestinationRequest {
                 tenant: webhook.tenant.clone(),
                 destination: webhook.name.clone(),
@@ -114,8 +114,8 @@ impl BenchTenants {
     }
 
     /// Pauses all webhooks.
-    pub(super) async fn pause(&self, client: &Client) -> Result<(), CliError> {
-        for_each(&self.webhooks, |webhook| async move {
+    pub(super) async fn pause_webhooks(&self, client: &Client) -> Result<(), CliError> {
+        try_for_each_concurrently(&self.webhooks, |webhook| async move {
             let request = v1::PauseDestinationRequest {
                 tenant: webhook.tenant.clone(),
                 destination: webhook.name.clone(),
@@ -128,8 +128,8 @@ impl BenchTenants {
     }
 
     /// Resumes all webhooks.
-    pub(super) async fn resume(&self, client: &Client) -> Result<(), CliError> {
-        for_each(&self.webhooks, |webhook| async move {
+    pub(super) async fn resume_webhooks(&self, client: &Client) -> Result<(), CliError> {
+        try_for_each_concurrently(&self.webhooks, |webhook| async move {
             let request = v1::ResumeDestinationRequest {
                 tenant: webhook.tenant.clone(),
                 destination: webhook.name.clone(),
@@ -143,7 +143,7 @@ impl BenchTenants {
 
     /// Deletes the tenants and their webhooks.
     pub(super) async fn remove(&self, client: &Client) -> Result<(), CliError> {
-        for_each(&self.webhooks, |webhook| async move {
+        try_for_each_concurrently(&self.webhooks, |webhook| async move {
             let request = v1::DeleteDestinationRequest {
                 tenant: webhook.tenant.clone(),
                 destination: webhook.name.clone(),
@@ -154,7 +154,7 @@ impl BenchTenants {
             Ok(client.delete_destination(request).await.ok())
         })
         .await?;
-        for_each(&self.ids, |id| async move {
+        try_for_each_concurrently(&self.ids, |id| async move {
             let request = v1::DeleteTenantRequest {
                 tenant: id.clone(),
                 ..Default::default()
@@ -167,7 +167,7 @@ impl BenchTenants {
 }
 
 /// Makes a call for each item, several at a time, and stops at the first error.
-async fn for_each<'a, T, R, F: Future<Output = Result<R, CliError>>>(
+async fn try_for_each_concurrently<'a, T, R, F: Future<Output = Result<R, CliError>>>(
     items: &'a [T],
     call: impl Fn(&'a T) -> F,
 ) -> Result<(), CliError> {

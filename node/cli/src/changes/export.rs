@@ -5,7 +5,7 @@ use clap::Args;
 use pushrail_api::v1::{Change, ListChangesRequest, Order};
 
 use crate::changes::format_changed_fields;
-use crate::connection_args::parse_trimmed;
+use crate::connection_args::parse_id_or_address;
 use crate::error::CliError;
 use crate::export::{self, ExportPage, ExportRow};
 use crate::format;
@@ -16,7 +16,7 @@ use crate::session::Session;
 #[derive(Debug, Args)]
 pub(crate) struct ExportChangesArgs {
     /// Only changes in this tenant [default: all tenants, and the cluster itself]
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_id_or_address)]
     tenant: Option<String>,
     #[command(flatten)]
     export: export::ExportFlags,
@@ -97,7 +97,7 @@ impl ExportRow for Change {
             actor.name,
             actor.address,
             self.tenant.clone(),
-            format::humanize(&format::change(self.fact)),
+            format::humanize_enum_name(&format::change(self.fact)),
             self.destination.clone(),
             self.route.clone(),
             number(self.node),

@@ -32,7 +32,7 @@ pub(super) fn run(session: &Session, verify: &VerifyArgs) -> Result<(), CliError
         Box::new(BufReader::new(file))
     };
     let chains = verify_chains(lines).map_err(|message| CliError::new(action(), message))?;
-    session.show(&summary_output(&chains))
+    session.print_output(&summary_output(&chains))
 }
 
 /// The part of a tenant's hash chain that has been verified.
@@ -131,7 +131,7 @@ fn verify_and_append(chain: &mut VerifiedChain, line: &ChainEntry, text: &[u8]) 
         }
         last if line.number > next => {
             let missing = line.number - next;
-            let missing = format::pluralize(
+            let missing = format::count_with_noun(
                 usize::try_from(missing).unwrap_or(usize::MAX),
                 "change is",
                 "changes are",
@@ -159,7 +159,7 @@ fn summary_output(chains: &BTreeMap<String, VerifiedChain>) -> CommandOutput {
         last => last - chain.first + 1,
     };
     let total: u64 = chains.values().map(checked).sum();
-    let count = format::pluralize(usize::try_from(total).unwrap_or(usize::MAX), "change", "changes");
+    let count = format::count_with_noun(usize::try_from(total).unwrap_or(usize::MAX), "change", "changes");
     let mut text = format!("{count} verified: none was altered, removed or inserted\n");
     for (tenant, chain) in chains {
         let name = if tenant.is_empty() { "the cluster" } else { tenant };

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::change_args::ConfirmFlag;
 use crate::cluster::fetch::fetch_status;
-use crate::cluster::{format_copy_progress, parse_member_arg};
+use crate::cluster::{format_snapshot_progress, parse_member_arg};
 use crate::error::CliError;
 use crate::pending::PendingRequest;
 use crate::resource::token_log_index;
@@ -74,7 +74,7 @@ enum MembershipGoal {
     AddressesUpdated(MemberAddresses),
 }
 
-pub(super) async fn add(session: &mut Session, put: MemberArgs) -> Result<(), CliError> {
+pub(super) async fn add_member(session: &mut Session, put: MemberArgs) -> Result<(), CliError> {
     let joins = put.member.node;
     let request = AddMemberRequest {
         member: Some(put.member),
@@ -92,9 +92,9 @@ pub(super) async fn add(session: &mut Session, put: MemberArgs) -> Result<(), Cl
     wait_and_report(session, &action, &goal, put.wait_flag, &response.token).await
 }
 
-pub(super) async fn remove(session: &mut Session, remove: RemoveArgs) -> Result<(), CliError> {
+pub(super) async fn remove_member(session: &mut Session, remove: RemoveArgs) -> Result<(), CliError> {
     let action = format!("remove node {} from the cluster", remove.node);
-    remove.confirm.require(&action)?;
+    remove.confirm.require_yes(&action)?;
     let request = RemoveMemberRequest { node: remove.node };
     let response = session.client.remove_member(request).await;
     let response = response.with_action(|| action.clone())?;
@@ -105,11 +105,11 @@ pub(super) async fn remove(session: &mut Session, remove: RemoveArgs) -> Result<
     wait_and_report(session, &action, &goal, remove.wait_flag, &response.token).await
 }
 
-pub(super) async fn replace(session: &mut Session, replace: ReplaceArgs) -> Result<(), CliError> {
+pub(super) async fn replace_member(session: &mut Session, replace: ReplaceArgs) -> Result<(), CliError> {
     let leaves = replace.node;
     let joins = replace.put.member.node;
     let action = format!("replace node {leaves} with node {joins}");
-    replace.confirm.require(&action)?;
+    replace.confirm.require_yes(&action)?;
     let request = ReplaceMemberRequest {
         node: leaves,
         successor: Some(replace.put.member),
@@ -123,7 +123,7 @@ pub(super) async fn replace(session: &mut Session, replace: ReplaceArgs) -> Resu
     wait_and_report(session, &action, &goal, replace.put.wait_flag, &response.token).await
 }
 
-pub(super) async fn update(session: &mut Session, put: MemberArgs) -> Result<(), CliError> {
+pub(super) async fn update_member(session: &mut Session, put: MemberArgs) -> Result<(), CliError> {
     let action = format!("update the addresses of node {}", put.member.node);
     let request = UpdateMemberRequest {
         member: Some(put.member.clone()),
@@ -150,10 +150,10 @@ async fn wait_and_report(
 ) -> Result<(), CliError> {
     let mut members = None;
     if !wait_flag.no_wait {
-        session.set_pending(Some(PendingRequest::Members));
+        session.set_pending_request(Some(PendingRequest::Members));
         let seen = poll_until_complete(session, action, goal).await;
-        let seen = seen.map_err(|error| session.with_pending(error))?;
-        session.set_pending(None);
+        let seen = seen.map_err(|error| session.add_pending_request_note(error))?;
+        session.set_pending_request(None);
         members = Some(seen.members.iter().map(Member::node_id).collect::<Vec<u64>>());
     }
     let names: Vec<String> = members.iter().flatten().map(ToString::to_string).collect();
@@ -161,7 +161,7 @@ async fn wait_and_report(
         Some(_) => format!("done; the members are {}\n", names.join(", ")),
         None => "accepted; `pushrail cluster status` shows the progress\n".to_owned(),
     };
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text,
         json: json!({ "done": members.is_some(), "members": members, "token": token, "token_index": token_log_index(token) }),
         names,
@@ -205,11 +205,11 @@ impl MembershipGoal {
         let find = |target: u64| status.members.iter().find(|member| member.node_id() == target);
         match self {
             Self::Members { joins, leaves } => {
-                let joining =
-                    joins.and_then(|joins| describe_join(joins, find(joins), status.committed_index));
+                let joining = joins
+                    .and_then(|joins| describe_join_progress(joins, find(joins), status.committed_index));
                 let leaving = leaves
                     .and_then(find)
-                    .map(|member| describe_leave(member, joining.is_some()));
+                    .map(|member| describe_leave_progress(member, joining.is_some()));
                 let left: Vec<String> = joining.into_iter().chain(leaving).collect();
                 (!left.is_empty()).then(|| left.join("; "))
             }
@@ -225,7 +225,7 @@ impl MembershipGoal {
     }
 }
 
-fn describe_join(joins: u64, member: Option<&Member>, committed: u64) -> Option<String> {
+fn describe_join_progress(joins: u64, member: Option<&Member>, committed: u64) -> Option<String> {
     match member {
         Some(member) if !member.joining => None,
         Some(Member {
@@ -233,7 +233,7 @@ fn describe_join(joins: u64, member: Option<&Member>, committed: u64) -> Option<
             ..
         }) => Some(format!(
             "node {joins} is joining: {}",
-            format_copy_progress(*copying)
+            format_snapshot_progress(*copying)
         )),
         Some(member) if member.last_seen.is_some() => Some(format!(
             "node {joins} is catching up: {} of {committed} log entries applied",
@@ -243,7 +243,7 @@ fn describe_join(joins: u64, member: Option<&Member>, committed: u64) -> Option<
     }
 }
 
-fn describe_leave(member: &Member, waits: bool) -> String {
+fn describe_leave_progress(member: &Member, waits: bool) -> String {
     let leaves = member.node_id();
     match member.shards_owned {
         _ if waits => format!("node {leaves} will leave afterwards"),

@@ -26,7 +26,7 @@ pub(super) async fn run(session: &Session) -> Result<(), CliError> {
         let error = CliError::from_status(action(), &Status::failed_precondition(message));
         return Err(error.with_notes(blockers.into_iter()));
     }
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text: format_pairs(&[("format", response.format.to_string())]),
         json: json!({ "format": response.format, "token": response.token, "token_index": token_log_index(&response.token) }),
         names: vec![response.format.to_string()],

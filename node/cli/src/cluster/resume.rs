@@ -40,10 +40,10 @@ pub(super) async fn run(session: &Session, args: ResumeArgs) -> Result<(), CliEr
         output
             .text
             .push_str("the cluster is already in service: there is nothing to resume\n");
-        return session.show(&output);
+        return session.print_output(&output);
     }
     if session.format == OutputFormat::Table {
-        session.write(format::escape_controls(&format_preview(session, &preview)).as_bytes())?;
+        session.write_stdout(format::escape_controls(&format_preview(session, &preview)).as_bytes())?;
     }
     if preview.dead_letters_expire {
         session.warn(
@@ -70,7 +70,7 @@ pub(super) async fn run(session: &Session, args: ResumeArgs) -> Result<(), CliEr
         output.json["resumed"] = true.into();
         output.json["awaits_resume"] = false.into();
     }
-    session.show(&output)?;
+    session.print_output(&output)?;
     if args.yes || args.dry_run {
         return Ok(());
     }

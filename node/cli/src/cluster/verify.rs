@@ -52,7 +52,7 @@ pub(super) async fn run(session: &Session, args: VerifyArgs) -> Result<(), CliEr
             verdict.to_owned(),
         ]
     });
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text: format_table(&["node", "digest", "result"], rows),
         json: pushrail_api::json::of(&result),
         names: vec![result.index.to_string()],
@@ -75,7 +75,7 @@ pub(super) async fn run(session: &Session, args: VerifyArgs) -> Result<(), CliEr
         }
     };
     Err(CliError::new(ACTION, message)
-        .with_exit(exit)
+        .with_exit_kind(exit)
         .with_suggested_command("pushrail doctor"))
 }
 
@@ -102,7 +102,7 @@ async fn wait_for_result(
                 "the node that responded has no record of the state comparison; it may have restarted",
             );
             return Err(error
-                .with_exit(ExitKind::Unavailable)
+                .with_exit_kind(ExitKind::Unavailable)
                 .with_suggested_command("the same command again"));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -115,6 +115,6 @@ async fn wait_for_result(
         ),
     );
     Err(error
-        .with_exit(ExitKind::TimedOut)
+        .with_exit_kind(ExitKind::TimedOut)
         .with_advice("the comparison continues; `pushrail doctor` shows the result when it finishes"))
 }

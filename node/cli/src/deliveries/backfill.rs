@@ -11,11 +11,11 @@ use pushrail_api::v1::{
 use pushrail_model::limits;
 use serde_json::json;
 
-use crate::connection_args::{RequestIdFlag, TenantFlag, parse_text, range_parser};
+use crate::connection_args::{RequestIdFlag, TenantFlag, parse_non_empty, range_parser};
 use crate::dlq::jobs;
 use crate::error::CliError;
 use crate::filter_args::parse_time_flag;
-use crate::resource::StateInfo;
+use crate::resource::StateFreshness;
 use crate::session::{CommandOutput, ErrorContext as _, Session};
 use crate::times;
 
@@ -25,7 +25,7 @@ pub(crate) struct BackfillArgs {
     #[command(flatten)]
     tenant: TenantFlag,
     /// ID of the destination. Its current routes and filters select the events
-    #[arg(long, value_parser = parse_text)]
+    #[arg(long, value_parser = parse_non_empty)]
     destination: String,
     /// Send events accepted at or after this time, such as '2026-11-24 10:00', 08:26 (today), yesterday or 2h (ago).
     /// Times are local unless you pass --utc
@@ -81,7 +81,9 @@ pub(super) async fn run(session: &Session, backfill: BackfillArgs) -> Result<(),
             request_id,
         })
     };
-    let response = session.send_change(action, &backfill.request, send).await?;
+    let response = session
+        .send_write_request(action, &backfill.request, send)
+        .await?;
     let started = StartDeadLetterJobResponse {
         job: response.job,
         token: response.token,
@@ -108,18 +110,18 @@ async fn count_events(
             break;
         }
     }
-    let state_info = StateInfo::new(&counted.applied, counted.age);
+    let state_info = StateFreshness::new(&counted.applied, counted.age);
     let json = json!({
         "to_send": counted.to_send,
         "filter_failed": counted.filter_failed,
         "skipped": of(&counted.skipped.unwrap_or_default()),
     });
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text: render_counts(&counted, rate_limit),
-        json: state_info.wrap_json("count", json),
+        json: state_info.wrap_in_json_object("count", json),
         names: vec![counted.to_send.to_string()],
     })?;
-    session.note_state_info(&state_info);
+    session.print_state_freshness(&state_info);
     Ok(())
 }
 

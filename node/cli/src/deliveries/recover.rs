@@ -7,7 +7,7 @@ use pushrail_api::v1::{
 use pushrail_model::limits;
 use serde_json::json;
 
-use crate::connection_args::{RequestIdFlag, TenantFlag, parse_text, range_parser};
+use crate::connection_args::{RequestIdFlag, TenantFlag, parse_non_empty, range_parser};
 use crate::dlq::jobs;
 use crate::error::CliError;
 use crate::replay_args::RerunFlags;
@@ -19,7 +19,7 @@ pub(crate) struct RecoverArgs {
     #[command(flatten)]
     tenant: TenantFlag,
     /// ID of the destination. If it was disabled, it is enabled again
-    #[arg(long, value_parser = parse_text)]
+    #[arg(long, value_parser = parse_non_empty)]
     destination: String,
     /// Resume the destination if it is paused
     #[arg(long)]
@@ -57,7 +57,7 @@ pub(super) async fn run(session: &Session, recover: RecoverArgs) -> Result<(), C
             request_id,
         })
     };
-    let response = session.send_change(action, &recover.request, send).await;
+    let response = session.send_write_request(action, &recover.request, send).await;
     let response = response.map_err(|error| {
         if error.message().contains("is paused") {
             error.with_suggested_command("the same command with --resume")
@@ -90,7 +90,7 @@ async fn count_recoverable(session: &Session, tenant: &str, destination: &str) -
         DestinationState::Disabled => "the destination is disabled, and recovering it enables it again\n",
         DestinationState::Active | DestinationState::Removed | DestinationState::Unspecified => "",
     };
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text: format!(
             "waiting       {}\ndead letters  {}\n{note}",
             counts.scheduled, counts.dead

@@ -4,7 +4,7 @@ use clap::Args;
 use pushrail_api::v1::{CountReplayRequest, ReplayDeliveriesRequest, StartDeadLetterJobResponse};
 use pushrail_model::limits;
 
-use crate::connection_args::{RequestIdFlag, TenantFlag, parse_text, range_parser};
+use crate::connection_args::{RequestIdFlag, TenantFlag, parse_non_empty, range_parser};
 use crate::count;
 use crate::dlq::jobs;
 use crate::error::CliError;
@@ -18,7 +18,7 @@ pub(crate) struct ReplayRangeArgs {
     #[command(flatten)]
     tenant: TenantFlag,
     /// Replay only to this destination [default: all that are not paused or disabled, one at a time]
-    #[arg(long, value_parser = parse_text)]
+    #[arg(long, value_parser = parse_non_empty)]
     destination: Option<String>,
     /// Replay events accepted at or after this time, such as '2026-11-24 10:00', 08:26 (today), yesterday or 2h (ago).
     /// Times are local unless you pass --utc
@@ -73,7 +73,7 @@ pub(super) async fn run(session: &Session, replay: ReplayRangeArgs) -> Result<()
             refilter: replay.rerun.refilter,
             ..CountReplayRequest::default()
         };
-        return count::count_deliveries(session, request, replay.rate_limit).await;
+        return count::print_range_replay_counts(session, request, replay.rate_limit).await;
     }
     let action = || format!("replay events of {tenant}");
     let send = |request_id| {
@@ -89,7 +89,7 @@ pub(super) async fn run(session: &Session, replay: ReplayRangeArgs) -> Result<()
             request_id,
         })
     };
-    let response = session.send_change(action, &replay.request, send).await?;
+    let response = session.send_write_request(action, &replay.request, send).await?;
     let started = StartDeadLetterJobResponse {
         job: response.job,
         token: response.token,

@@ -4,7 +4,7 @@ use clap::{ArgGroup, Args};
 use pushrail_api::v1::{RetryAllDeliveriesRequest, StartDeadLetterJobResponse};
 use pushrail_model::limits;
 
-use crate::connection_args::{RequestIdFlag, TenantFlag, parse_text, range_parser};
+use crate::connection_args::{RequestIdFlag, TenantFlag, parse_non_empty, range_parser};
 use crate::dlq::{by_id, jobs};
 use crate::error::CliError;
 use crate::session::Session;
@@ -17,13 +17,13 @@ pub(crate) struct RetryArgs {
     tenant: TenantFlag,
     /// Delivery IDs (dlv_…), or - to read them from stdin, one per line. `deliveries list --all -o name` prints IDs in
     /// this form
-    #[arg(value_name = "DELIVERY", value_parser = parse_text)]
+    #[arg(value_name = "DELIVERY", value_parser = parse_non_empty)]
     deliveries: Vec<String>,
     /// Retry all of a destination's deliveries that are waiting for a retry, in a background job
     #[arg(long, requires = "destination")]
     all: bool,
     /// ID of the destination. Requires --all
-    #[arg(long, value_parser = parse_text, requires = "all", conflicts_with = "deliveries")]
+    #[arg(long, value_parser = parse_non_empty, requires = "all", conflicts_with = "deliveries")]
     destination: Option<String>,
     /// Maximum number of events per second [default: as fast as the destination allows]
     #[arg(
@@ -56,7 +56,7 @@ pub(super) async fn run(session: &Session, retry: RetryArgs) -> Result<(), CliEr
             request_id,
         })
     };
-    let response = session.send_change(action, &retry.request, send).await?;
+    let response = session.send_write_request(action, &retry.request, send).await?;
     let started = StartDeadLetterJobResponse {
         job: response.job,
         token: response.token,

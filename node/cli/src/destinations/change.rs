@@ -9,8 +9,8 @@ use pushrail_api::v1::{
 };
 use serde_json::{Map, Value, json};
 
-use crate::change_args::{VersionFlag, linearizable};
-use crate::connection_args::{RequestIdFlag, TenantFlag, parse_text};
+use crate::change_args::{VersionFlag, linearizable_consistency};
+use crate::connection_args::{RequestIdFlag, TenantFlag, parse_non_empty};
 use crate::destinations::create::{
     insert_setting, parse_json_object, print_with_credential, read_credential,
 };
@@ -23,12 +23,12 @@ use crate::{input, times};
 #[derive(Debug, Args)]
 pub(crate) struct UpdateArgs {
     /// ID of the destination
-    #[arg(value_parser = parse_text)]
+    #[arg(value_parser = parse_non_empty)]
     destination: String,
     #[command(flatten)]
     tenant: TenantFlag,
     /// New URL to deliver to. Short for --set url=URL
-    #[arg(long, value_parser = parse_text)]
+    #[arg(long, value_parser = parse_non_empty)]
     url: Option<String>,
     /// Change a setting, such as table=events. Use a dot for a nested field, such as batch.wait=5s. Can be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = input::parse_name_value)]
@@ -49,7 +49,7 @@ pub(crate) struct UpdateArgs {
 #[derive(Debug, Args)]
 pub(crate) struct RotateArgs {
     /// ID of the destination
-    #[arg(value_parser = parse_text)]
+    #[arg(value_parser = parse_non_empty)]
     destination: String,
     #[command(flatten)]
     tenant: TenantFlag,
@@ -77,7 +77,7 @@ pub(super) async fn update(session: &Session, update: UpdateArgs) -> Result<(), 
     // Order: read the settings, which may come from stdin, before the first API call. After that call, the command
     // handles Ctrl-C itself, so Ctrl-C could no longer interrupt a blocking read.
     let settings = update.settings_json()?;
-    let current = fetch_current(session, &update, &action).await?;
+    let current = fetch_current_destination(session, &update, &action).await?;
     let settings = update.apply_set_flags(settings, &current);
     let request = update.build_request(&current, settings);
     let send = |request_id| {
@@ -86,11 +86,11 @@ pub(super) async fn update(session: &Session, update: UpdateArgs) -> Result<(), 
             ..request
         })
     };
-    let response = session.send_change(|| action, &update.request, send).await;
-    session.show_change(response.map_err(|error| error.with_destination_kind(&current.kind))?)
+    let response = session.send_write_request(|| action, &update.request, send).await;
+    session.show_write_result(response.map_err(|error| error.with_kind_in_suggested_command(&current.kind))?)
 }
 
-async fn fetch_current(
+async fn fetch_current_destination(
     session: &Session,
     update: &UpdateArgs,
     action: &str,
@@ -98,7 +98,7 @@ async fn fetch_current(
     let request = GetDestinationRequest {
         tenant: update.tenant.tenant.clone(),
         destination: update.destination.clone(),
-        consistency: linearizable(),
+        consistency: linearizable_consistency(),
     };
     let response = session.client.get_destination(request).await;
     let response = response.with_action(|| action.to_owned())?;
@@ -157,7 +157,7 @@ impl UpdateArgs {
 }
 
 /// Rotates a credential and prints the new one.
-pub(super) async fn rotate(session: &Session, rotate: RotateArgs) -> Result<(), CliError> {
+pub(super) async fn rotate_credential(session: &Session, rotate: RotateArgs) -> Result<(), CliError> {
     let request = RotateCredentialRequest {
         tenant: rotate.tenant.tenant.clone(),
         destination: rotate.destination.clone(),
@@ -173,7 +173,7 @@ pub(super) async fn rotate(session: &Session, rotate: RotateArgs) -> Result<(), 
             ..request
         })
     };
-    let response = session.send_change(action, &rotate.request, send).await?;
+    let response = session.send_write_request(action, &rotate.request, send).await?;
     let credential = response.credential.clone();
     let kind = response.destination.as_ref();
     let kind = kind

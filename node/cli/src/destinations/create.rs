@@ -8,7 +8,7 @@ use pushrail_api::json::of;
 use pushrail_api::v1::{CreateDestinationRequest, Route, Subscription};
 use serde_json::{Map, Value, json};
 
-use crate::connection_args::{RequestIdFlag, TenantFlag, parse_text};
+use crate::connection_args::{RequestIdFlag, TenantFlag, parse_non_empty};
 use crate::destinations::field_args::FieldArgs;
 use crate::destinations::setting_args::SettingArgs;
 use crate::error::CliError;
@@ -21,12 +21,12 @@ use crate::{input, routes};
 #[derive(Debug, Args)]
 pub(crate) struct CreateArgs {
     /// ID of the new destination: up to 128 letters, digits, hyphens, underscores and dots [default: generated]
-    #[arg(value_parser = parse_text)]
+    #[arg(value_parser = parse_non_empty)]
     pub(super) destination: Option<String>,
     #[command(flatten)]
     pub(super) tenant: TenantFlag,
     /// Destination type. `pushrail kinds list` shows all types, and `pushrail kinds show KIND` shows a type's settings
-    #[arg(long, default_value = "webhook", value_parser = parse_text)]
+    #[arg(long, default_value = "webhook", value_parser = parse_non_empty)]
     pub(super) kind: String,
     #[command(flatten)]
     setting_args: SettingArgs,
@@ -34,19 +34,19 @@ pub(crate) struct CreateArgs {
     #[arg(long)]
     pub(super) test_only: bool,
     /// Event type of the test event. Requires --test-only [default: pushrail.test]
-    #[arg(long, value_name = "TYPE", requires = "test_only", value_parser = parse_text)]
+    #[arg(long, value_name = "TYPE", requires = "test_only", value_parser = parse_non_empty)]
     pub(super) test_type: Option<String>,
     /// Use the event type's example from the catalogue as the test event's payload. Requires --test-type
     #[arg(long, requires = "test_type")]
     pub(super) example: bool,
     /// Event types to send, such as order.paid, 'order.*', or '**' for all. Repeat the flag, or separate several
     /// patterns with commas. Creates the destination's route in the same step [default: no route]
-    #[arg(long, visible_alias = "event-types", value_parser = parse_text)]
+    #[arg(long, visible_alias = "event-types", value_parser = parse_non_empty)]
     pattern: Vec<String>,
     #[command(flatten)]
     filter: FilterFlags,
     /// ID of the route that --pattern creates [default: generated]
-    #[arg(long, requires = "pattern", value_parser = parse_text)]
+    #[arg(long, requires = "pattern", value_parser = parse_non_empty)]
     route: Option<String>,
     #[command(flatten)]
     pub(super) request: RequestIdFlag,
@@ -74,7 +74,7 @@ impl CreateArgs {
     }
 
     fn subscription(&self) -> Result<Option<Subscription>, CliError> {
-        let filter = self.filter.clone().source().unwrap_or_default();
+        let filter = self.filter.clone().read_source_code().unwrap_or_default();
         if self.pattern.is_empty() && !filter.is_empty() {
             let reason = "a filter needs --pattern; use --pattern '**' for all event types";
             return Err(CliError::usage("create a destination", reason));
@@ -147,7 +147,7 @@ pub(super) fn print_with_credential(
     credential: &str,
     route: Option<&Route>,
 ) -> Result<(), CliError> {
-    let generated = registry::generated_fields(kind, credential.as_bytes());
+    let generated = registry::generated_credential_fields(kind, credential.as_bytes());
     if credential.is_empty() {
         session.warn(
             "the credential is not shown, because it has been replaced since this request was first made",
@@ -175,7 +175,7 @@ pub(super) fn print_with_credential(
         ));
         routes::print_warnings(session, &route.warnings);
     }
-    session.show_change_with(response, &more)?;
+    session.show_write_result_with_fields(response, &more)?;
     if generated.is_some() {
         session.print_note("save the credential now: it is shown only once");
     }

@@ -13,7 +13,9 @@ use pushrail_api::v1::{
 use pushrail_model::limits;
 use pushrail_model::units::format_duration;
 
-use crate::connection_args::{ConsistencyFlag, PagingFlags, parse_text, parse_trimmed, range_parser};
+use crate::connection_args::{
+    ConsistencyFlag, PagingFlags, parse_id_or_address, parse_non_empty, range_parser,
+};
 use crate::destinations::health::HealthList;
 use crate::destinations::retry::RetryFlags;
 use crate::destinations::show::describe_retry_policy;
@@ -74,7 +76,7 @@ impl FieldArgs {
             labels: self.merge_labels(BTreeMap::new()),
             rate_limit: self.rate_limit.unwrap_or_default(),
             hold_behind_dead: self.hold_behind_dead.unwrap_or_default(),
-            transform: self.transform.clone().source().unwrap_or_default(),
+            transform: self.transform.clone().read_source_code().unwrap_or_default(),
             disable_after: self.disable_after.map(times::duration_to_proto),
             ..request
         }
@@ -93,7 +95,7 @@ impl FieldArgs {
             labels: self.merge_labels(current.labels.clone()),
             rate_limit: self.rate_limit,
             hold_behind_dead: self.hold_behind_dead,
-            transform: self.transform.clone().source(),
+            transform: self.transform.clone().read_source_code(),
             disable_after: self.disable_after.map(times::duration_to_proto),
             ..request
         }
@@ -112,13 +114,13 @@ impl FieldArgs {
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
     /// ID of the tenant [default: all tenants]
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_id_or_address)]
     tenant: Option<String>,
     /// Only destinations with this health. Separate several values with commas
     #[arg(long, value_delimiter = ',', value_parser = health())]
     health: Vec<HealthStatus>,
     /// Only destinations of this type
-    #[arg(long, value_parser = parse_text)]
+    #[arg(long, value_parser = parse_non_empty)]
     kind: Option<String>,
     /// Only destinations with this label. Can be repeated
     #[arg(long = "label", value_name = "NAME=VALUE", value_parser = parse_name_value)]
@@ -182,13 +184,13 @@ pub(super) fn detail_rows(destination: &Destination) -> Vec<(&'static str, Strin
             }
             .to_owned(),
         ),
-        ("disabled", describe_disabling(destination)),
+        ("disabled", describe_disabled_state(destination)),
         ("transform", format::script_preview(&destination.transform)),
     ]
 }
 
 /// Describes whether the destination is disabled, and under which condition Pushrail disables it automatically.
-fn describe_disabling(destination: &Destination) -> String {
+fn describe_disabled_state(destination: &Destination) -> String {
     let after = destination
         .disable_after
         .and_then(|after| Duration::try_from(after).ok());

@@ -5,7 +5,7 @@ use pushrail_api::v1::{Destination, HealthStatus, ListDestinationsResponse};
 use serde_json::Value;
 
 use crate::format;
-use crate::resource::{ListResponse, Resource, StateInfo};
+use crate::resource::{ListResponse, Resource, StateFreshness};
 use crate::times::TimeFormatter;
 
 /// A list of destinations that is printed with health columns.
@@ -17,7 +17,7 @@ pub(super) struct HealthRow(Destination);
 impl ListResponse for HealthList {
     type Row = HealthRow;
 
-    fn into_parts(self) -> (Vec<HealthRow>, String, StateInfo) {
+    fn into_parts(self) -> (Vec<HealthRow>, String, StateFreshness) {
         let (rows, next, info) = self.0.into_parts();
         (rows.into_iter().map(HealthRow).collect(), next, info)
     }

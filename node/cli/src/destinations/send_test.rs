@@ -9,7 +9,7 @@ use pushrail_api::v1::{
     ListEventTypesRequest, TestDestinationRequest, TestDestinationResponse, TestDraftRequest, TestHeader,
 };
 
-use crate::connection_args::{TenantFlag, parse_text};
+use crate::connection_args::{TenantFlag, parse_non_empty};
 use crate::destinations::create::CreateArgs;
 use crate::error::CliError;
 use crate::session::{CommandOutput, ErrorContext as _, Session};
@@ -22,12 +22,12 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(6 * 60);
 #[derive(Debug, Args)]
 pub(crate) struct SendTestArgs {
     /// ID of the destination
-    #[arg(value_parser = parse_text)]
+    #[arg(value_parser = parse_non_empty)]
     destination: String,
     #[command(flatten)]
     tenant: TenantFlag,
     /// Event type of the test event. Set it if the topic, table or queue depends on the type [default: pushrail.test]
-    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_non_empty)]
     event_type: Option<String>,
     /// Use the event type's example from the catalogue as the payload. Requires --type
     #[arg(long, requires = "event_type")]
@@ -63,7 +63,7 @@ pub(super) async fn run(session: &Session, args: SendTestArgs) -> Result<(), Cli
 }
 
 /// Tests the destination that `create` describes, without creating it.
-pub(super) async fn test_draft(session: &Session, create: &CreateArgs) -> Result<(), CliError> {
+pub(super) async fn test_unsaved_destination(session: &Session, create: &CreateArgs) -> Result<(), CliError> {
     let action = || format!("test the settings of a new {} destination", create.kind);
     let new = create.build_request()?;
     let request = TestDraftRequest {
@@ -77,7 +77,7 @@ pub(super) async fn test_draft(session: &Session, create: &CreateArgs) -> Result
     };
     let client = session.client.waiting(RESPONSE_TIMEOUT);
     let response = client.test_draft(request).await.with_action(action);
-    let response = response.map_err(|error| error.with_destination_kind(&create.kind))?;
+    let response = response.map_err(|error| error.with_kind_in_suggested_command(&create.kind))?;
     print_result(session, &response.result.unwrap_or_default(), action())?;
     session.print_note("nothing was saved; to create the destination, run the command without --test-only");
     Ok(())
@@ -89,7 +89,7 @@ fn print_result(
     response: &TestDestinationResponse,
     action: String,
 ) -> Result<(), CliError> {
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text: format_result(response),
         json: of(response),
         names: vec![response.event.clone()],
@@ -105,13 +105,13 @@ fn print_result(
 fn format_result(response: &TestDestinationResponse) -> String {
     let mut out = String::new();
     if let Some(request) = &response.request {
-        write_line(&mut out, '>', &format!("{} {}", request.method, request.url));
+        write_prefixed_line(&mut out, '>', &format!("{} {}", request.method, request.url));
         write_headers(&mut out, '>', &request.headers);
         write_body(&mut out, '>', &request.body, false);
         out.push('\n');
     }
     if let Some(received) = &response.answer {
-        write_line(
+        write_prefixed_line(
             &mut out,
             '<',
             &format!("{} {}", received.protocol, received.status),
@@ -125,7 +125,7 @@ fn format_result(response: &TestDestinationResponse) -> String {
         Some(failure) => format!(
             "{} failure, {}: {}",
             format::class(failure.class),
-            format::humanize(&format::cause(failure.cause)),
+            format::humanize_enum_name(&format::cause(failure.cause)),
             failure.why
         ),
     };
@@ -147,14 +147,14 @@ fn format_result(response: &TestDestinationResponse) -> String {
     out
 }
 
-fn write_line(out: &mut String, mark: char, text: &str) {
+fn write_prefixed_line(out: &mut String, mark: char, text: &str) {
     // Writing to a String cannot fail.
     writeln!(out, "{mark} {}", format::escape_to_one_line(text)).ok();
 }
 
 fn write_headers(out: &mut String, mark: char, headers: &[TestHeader]) {
     for header in headers {
-        write_line(out, mark, &format!("{}: {}", header.name, header.value));
+        write_prefixed_line(out, mark, &format!("{}: {}", header.name, header.value));
     }
 }
 

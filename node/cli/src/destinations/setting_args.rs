@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::{Map, Value, json};
 
-use crate::connection_args::parse_text;
+use crate::connection_args::parse_non_empty;
 use crate::destinations::create::{insert_setting, parse_json_object, read_credential};
 use crate::error::CliError;
 use crate::input;
@@ -14,7 +14,7 @@ use crate::input;
 #[derive(Debug, Args)]
 pub(crate) struct SettingArgs {
     /// URL to deliver to. Short for --set url=URL
-    #[arg(long, value_parser = parse_text)]
+    #[arg(long, value_parser = parse_non_empty)]
     url: Option<String>,
     /// A setting of the destination type, such as table=events or batch.wait=5s. Can be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = input::parse_name_value)]

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::destinations::{field_args, health};
 use crate::error::CliError;
-use crate::resource::{DetailedResource, Resource, StateInfo};
+use crate::resource::{DetailedResource, Resource, StateFreshness};
 use crate::session::{CommandOutput, Session};
 use crate::table::format_pairs;
 use crate::times::{self, TimeFormatter};
@@ -19,20 +19,20 @@ pub(super) fn print_destination(
     response: GetDestinationResponse,
     with_rules: bool,
 ) -> Result<(), CliError> {
-    let state = StateInfo::new(&response.applied, response.age);
+    let state = StateFreshness::new(&response.applied, response.age);
     let destination = response.destination.unwrap_or_default();
     let mut text = format_pairs(&destination.details(&session.times));
     if with_rules {
-        text.push_str(&kinds::format_rules(&response.rules));
+        text.push_str(&kinds::format_response_rules(&response.rules));
     }
-    let mut json = state.wrap_json(Destination::SINGULAR, destination.to_json());
+    let mut json = state.wrap_in_json_object(Destination::SINGULAR, destination.to_json());
     json["rules"] = Value::Array(response.rules.iter().map(of).collect());
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text,
         json,
         names: vec![destination.id()],
     })?;
-    session.note_state_info(&state);
+    session.print_state_freshness(&state);
     Ok(())
 }
 
@@ -65,7 +65,7 @@ impl Resource for Destination {
             counts.scheduled.to_string(),
             counts.dead.to_string(),
             counts.delivered.to_string(),
-            describe_target(self),
+            format_url_or_settings(self),
         ]
     }
 
@@ -150,7 +150,7 @@ fn describe_credential_storage(destination: &Destination, times: &TimeFormatter)
 }
 
 /// Returns a destination's URL, or all its settings as JSON if it has no URL.
-pub(crate) fn describe_target(destination: &Destination) -> String {
+pub(crate) fn format_url_or_settings(destination: &Destination) -> String {
     let settings = pushrail_model::json::parse(&destination.settings).unwrap_or_default();
     match settings.get("url").and_then(Value::as_str) {
         Some(url) => url.to_owned(),
@@ -173,7 +173,7 @@ pub(super) fn describe_retry_policy(policy: Option<&RetryPolicy>) -> String {
         Some(retry_policy::Waits::Exponential(waits)) => format!(
             "up to {} within {window}; the delay starts at {}, grows by a factor of {} up to {}, \
              and is randomly shortened by up to half",
-            format::pluralize(
+            format::count_with_noun(
                 usize::try_from(waits.retries()).unwrap_or_default(),
                 "retry",
                 "retries"

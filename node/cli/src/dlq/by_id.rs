@@ -37,7 +37,7 @@ pub(crate) async fn replay(
     let operation = BulkOperation::new(
         "replay",
         RequestIdMode::PerCall,
-        resolve_ids(deliveries)?,
+        read_ids_from_args_or_stdin(deliveries)?,
         id_flag,
     )?;
     let send = |deliveries, request_id| async {
@@ -62,7 +62,12 @@ pub(crate) async fn retry(
     deliveries: Vec<String>,
     id_flag: &RequestIdFlag,
 ) -> Result<(), CliError> {
-    let operation = BulkOperation::new(RETRY, RequestIdMode::PerCall, resolve_ids(deliveries)?, id_flag)?;
+    let operation = BulkOperation::new(
+        RETRY,
+        RequestIdMode::PerCall,
+        read_ids_from_args_or_stdin(deliveries)?,
+        id_flag,
+    )?;
     let send = |deliveries, request_id| async {
         let request = RetryDeliveriesRequest {
             tenant: tenant.to_owned(),
@@ -86,7 +91,7 @@ pub(crate) async fn discard(
     let operation = BulkOperation::new(
         "discard",
         RequestIdMode::Shared,
-        resolve_ids(deliveries)?,
+        read_ids_from_args_or_stdin(deliveries)?,
         id_flag,
     )?;
     let send = |deliveries, request_id| async {
@@ -152,14 +157,17 @@ impl BulkOperation {
         let bytes = operation.request_id_for_call(last).len();
         let max = limits::REQUEST_ID_BYTES_MAX;
         if bytes > max {
-            let calls = format::pluralize(last + 1, "call", "calls");
+            let calls = format::count_with_noun(last + 1, "call", "calls");
             let message = format!(
                 "--request-id is {} bytes long, but the limit for a command that needs {calls} is {}; nothing \
                  was sent",
                 operation.id.len(),
                 max - (bytes - operation.id.len())
             );
-            return Err(CliError::usage(format!("{verb} {}", plural_noun(verb)), message));
+            return Err(CliError::usage(
+                format!("{verb} {}", plural_noun_for_operation(verb)),
+                message,
+            ));
         }
         Ok(operation)
     }
@@ -195,7 +203,7 @@ impl BulkOperation {
         let mut results = BulkResults::default();
         for (call, chunk) in self.deliveries.chunks(IDS_PER_CALL_MAX).enumerate() {
             let response = send(chunk.to_vec(), self.request_id_for_call(call)).await;
-            match response.with_action(|| format!("{} {}", self.verb, plural_noun(self.verb))) {
+            match response.with_action(|| format!("{} {}", self.verb, plural_noun_for_operation(self.verb))) {
                 Ok((items, token)) => {
                     results.items.extend(items);
                     results.token = token;
@@ -207,7 +215,7 @@ impl BulkOperation {
             }
         }
         let ends: Vec<ItemOutcome> = results.items.iter().map(|item| item.end).collect();
-        (results, check_outcomes(&ends, self.verb))
+        (results, check_all_succeeded(&ends, self.verb))
     }
 
     /// Builds the error for a failed call, and notes whether earlier calls took effect.
@@ -221,7 +229,7 @@ impl BulkOperation {
             "{} {} of {}",
             self.verb,
             all - done,
-            format::pluralize(all, "delivery", "deliveries")
+            format::count_with_noun(all, "delivery", "deliveries")
         );
         let any_succeeded = results
             .items
@@ -233,8 +241,8 @@ impl BulkOperation {
             error.exit_kind()
         };
         error
-            .with_action(action)
-            .with_exit(exit)
+            .with_failed_operation(action)
+            .with_exit_kind(exit)
             .with_notes(
                 ["the other deliveries were processed first, with the results shown".to_owned()].into_iter(),
             )
@@ -302,7 +310,7 @@ impl From<DeliveryResult> for ItemResult {
 }
 
 /// Returns the plural noun for the things that the operation `verb` acts on, for use in messages.
-fn plural_noun(verb: &str) -> &'static str {
+fn plural_noun_for_operation(verb: &str) -> &'static str {
     match verb {
         RETRY => "deliveries",
         _ => "dead letters",
@@ -321,12 +329,12 @@ fn print_results(session: &Session, results: &BulkResults) -> Result<(), CliErro
     let BulkResults { items, token } = results;
     let rows = items
         .iter()
-        .map(|item| vec![item.delivery.clone(), format::humanize(&item.label)]);
+        .map(|item| vec![item.delivery.clone(), format::humanize_enum_name(&item.label)]);
     let json_rows: Vec<_> = items
         .iter()
         .map(|item| json!({ "delivery": item.delivery, "outcome": item.label }))
         .collect();
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text: format_table(&["delivery", "outcome"], rows),
         json: json!({ "results": json_rows, "token": token, "token_index": token_log_index(token) }),
         names: items
@@ -338,7 +346,7 @@ fn print_results(session: &Session, results: &BulkResults) -> Result<(), CliErro
 }
 
 /// Returns the given delivery ids. If the only argument is `-`, reads the ids from stdin, one per line.
-fn resolve_ids(deliveries: Vec<String>) -> Result<Vec<String>, CliError> {
+fn read_ids_from_args_or_stdin(deliveries: Vec<String>) -> Result<Vec<String>, CliError> {
     if deliveries != ["-"] {
         return Ok(deliveries);
     }
@@ -349,7 +357,7 @@ fn resolve_ids(deliveries: Vec<String>) -> Result<Vec<String>, CliError> {
 
 /// Returns an error unless the operation succeeded for every delivery. The error's exit code depends on how many
 /// deliveries failed, and why.
-fn check_outcomes(outcomes: &[ItemOutcome], verb: &str) -> Result<(), CliError> {
+fn check_all_succeeded(outcomes: &[ItemOutcome], verb: &str) -> Result<(), CliError> {
     let failed = outcomes
         .iter()
         .filter(|outcome| **outcome != ItemOutcome::Succeeded)
@@ -385,10 +393,10 @@ fn check_outcomes(outcomes: &[ItemOutcome], verb: &str) -> Result<(), CliError> 
     };
     let action = format!(
         "{verb} {failed} of {}",
-        format::pluralize(outcomes.len(), "delivery", "deliveries")
+        format::count_with_noun(outcomes.len(), "delivery", "deliveries")
     );
     Err(CliError::new(action, reason)
-        .with_exit(exit)
+        .with_exit_kind(exit)
         .with_suggested_command(list))
 }
 
@@ -398,8 +406,9 @@ mod tests {
 
     #[test]
     fn exit_code_reflects_outcomes() {
-        let exit =
-            |outcomes: &[ItemOutcome]| check_outcomes(outcomes, "replay").map_err(|error| error.exit_kind());
+        let exit = |outcomes: &[ItemOutcome]| {
+            check_all_succeeded(outcomes, "replay").map_err(|error| error.exit_kind())
+        };
 
         assert_eq!(exit(&[ItemOutcome::Succeeded]), Ok(()));
         assert_eq!(exit(&[ItemOutcome::Unknown]), Err(ExitKind::NotFound));

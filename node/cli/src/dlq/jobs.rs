@@ -10,13 +10,13 @@ use pushrail_api::v1::{
 };
 use serde_json::Value;
 
-use crate::connection_args::{ConsistencyFlag, RequestIdFlag, TenantFlag, parse_text};
+use crate::connection_args::{ConsistencyFlag, RequestIdFlag, TenantFlag, parse_non_empty};
 use crate::dlq::outcome;
-use crate::dlq::watch::{check_not_cancelled, check_outcome, resume_hint, wait_for_job};
+use crate::dlq::watch::{check_job_succeeded, check_not_cancelled, resume_hint, wait_for_job};
 use crate::error::CliError;
 use crate::format;
 use crate::replay_args::RerunFlags;
-use crate::resource::{DetailedResource, Resource, StateInfo};
+use crate::resource::{DetailedResource, Resource, StateFreshness};
 use crate::session::{CommandOutput, ErrorContext as _, Session};
 use crate::table::format_table;
 use crate::times::TimeFormatter;
@@ -34,7 +34,7 @@ pub(crate) enum JobsCommand {
     /// Show a job and its progress
     Get {
         /// ID of the job (job_…)
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         job: String,
         #[command(flatten)]
         tenant: TenantFlag,
@@ -44,7 +44,7 @@ pub(crate) enum JobsCommand {
     /// Cancel a job. Work that it has already done is not undone
     Cancel {
         /// ID of the job (job_…)
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         job: String,
         #[command(flatten)]
         tenant: TenantFlag,
@@ -54,7 +54,7 @@ pub(crate) enum JobsCommand {
     /// Pause a job. When you resume it, it continues where it stopped
     Pause {
         /// ID of the job (job_…)
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         job: String,
         #[command(flatten)]
         tenant: TenantFlag,
@@ -64,7 +64,7 @@ pub(crate) enum JobsCommand {
     /// Resume a paused job
     Resume {
         /// ID of the job (job_…)
-        #[arg(value_parser = parse_text)]
+        #[arg(value_parser = parse_non_empty)]
         job: String,
         #[command(flatten)]
         tenant: TenantFlag,
@@ -83,19 +83,19 @@ pub(crate) async fn run(session: &Session, command: JobsCommand) -> Result<(), C
             };
             let response = session.client.list_dead_letter_jobs(request).await;
             let response = response.with_action(|| "list jobs".to_owned())?;
-            let state_info = StateInfo::new(&response.applied, response.age);
-            session.show(&CommandOutput {
+            let state_info = StateFreshness::new(&response.applied, response.age);
+            session.print_output(&CommandOutput {
                 text: format_table(
                     DeadLetterJob::HEADERS,
                     response.jobs.iter().map(|job| job.table_row(&session.times)),
                 ),
-                json: state_info.wrap_json(
+                json: state_info.wrap_in_json_object(
                     DeadLetterJob::PLURAL,
                     Value::Array(response.jobs.iter().map(Resource::to_json).collect()),
                 ),
                 names: response.jobs.iter().map(Resource::id).collect(),
             })?;
-            session.note_state_info(&state_info);
+            session.print_state_freshness(&state_info);
             Ok(())
         }
         JobsCommand::Get { job, tenant, fresh } => {
@@ -105,7 +105,7 @@ pub(crate) async fn run(session: &Session, command: JobsCommand) -> Result<(), C
                 consistency: Some(fresh.consistency),
             };
             let response = session.client.get_dead_letter_job(request).await;
-            session.show_one(response.with_action(|| format!("show job {job}"))?)
+            session.show_resource(response.with_action(|| format!("show job {job}"))?)
         }
         JobsCommand::Cancel { job, tenant, request } => {
             let action = || format!("cancel job {job}");
@@ -116,7 +116,7 @@ pub(crate) async fn run(session: &Session, command: JobsCommand) -> Result<(), C
                     request_id,
                 })
             };
-            session.show_change(session.send_change(action, &request, cancel).await?)
+            session.show_write_result(session.send_write_request(action, &request, cancel).await?)
         }
         JobsCommand::Pause { job, tenant, request } => {
             let action = || format!("pause job {job}");
@@ -127,7 +127,7 @@ pub(crate) async fn run(session: &Session, command: JobsCommand) -> Result<(), C
                     request_id,
                 })
             };
-            session.show_change(session.send_change(action, &request, pause).await?)
+            session.show_write_result(session.send_write_request(action, &request, pause).await?)
         }
         JobsCommand::Resume { job, tenant, request } => {
             let action = || format!("resume job {job}");
@@ -138,7 +138,7 @@ pub(crate) async fn run(session: &Session, command: JobsCommand) -> Result<(), C
                     request_id,
                 })
             };
-            session.show_change(session.send_change(action, &request, resume).await?)
+            session.show_write_result(session.send_write_request(action, &request, resume).await?)
         }
     }
 }
@@ -174,7 +174,12 @@ pub(crate) async fn start_job(
             request_id,
         })
     };
-    report_started_job(session, session.send_change(action, id_flag, send).await?, wait).await
+    report_started_job(
+        session,
+        session.send_write_request(action, id_flag, send).await?,
+        wait,
+    )
+    .await
 }
 
 /// Prints a job that was just started. If `wait` is set, first waits for it to finish.
@@ -186,22 +191,24 @@ pub(crate) async fn report_started_job(
     let mut ended = Ok(());
     if wait && let Some(job) = response.job.take() {
         let job = wait_for_job(session, job, &response.token).await?;
-        ended =
-            check_not_cancelled(&job).and(check_outcome(&job, resume_hint(session, &job).await.is_some()));
+        ended = check_not_cancelled(&job).and(check_job_succeeded(
+            &job,
+            resume_hint(session, &job).await.is_some(),
+        ));
         response.job = Some(job);
     }
     let replayed = response
         .job
         .clone()
         .filter(|job| job.kind() != DeadLetterJobKind::Discard);
-    session.show_change(response)?;
+    session.show_write_result(response)?;
     // A job only schedules deliveries. If their destination is paused or disabled, nothing will be sent, so warn the
     // user.
     if let Some(job) = replayed {
         if let Some(reason) = resume_hint(session, &job).await {
             session.warn(&reason);
         }
-        outcome::explain_empty(session, &job).await;
+        outcome::explain_empty_job(session, &job).await;
     }
     ended
 }
@@ -218,7 +225,7 @@ fn format_cause(job: &DeadLetterJob) -> String {
     if job.cause() == Cause::Unspecified {
         return "any".to_owned();
     }
-    format::humanize(&format::cause(job.cause().into()))
+    format::humanize_enum_name(&format::cause(job.cause().into()))
 }
 
 /// Returns the job's destination, or "all" for a job that covers the whole tenant.
@@ -259,7 +266,7 @@ fn describe_selection(job: &DeadLetterJob, times: &TimeFormatter) -> String {
 }
 
 /// Returns the number of deliveries or events that the job skipped. For a backfill, it includes the reasons.
-fn format_skipped(job: &DeadLetterJob) -> String {
+fn format_skipped_count(job: &DeadLetterJob) -> String {
     let reasons = job.skipped.unwrap_or_default().reasons();
     let reasons: Vec<_> = reasons
         .iter()
@@ -341,9 +348,10 @@ impl DetailedResource for DeadLetterJob {
             ("progress", format_progress(self)),
             (
                 "outcome",
-                self.outcome.map_or_else(|| "-".to_owned(), outcome::describe),
+                self.outcome
+                    .map_or_else(|| "-".to_owned(), outcome::describe_delivery_counts),
             ),
-            ("skipped", format_skipped(self)),
+            ("skipped", format_skipped_count(self)),
             (
                 "rate limit",
                 match self.rate_limit {

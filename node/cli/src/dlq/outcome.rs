@@ -6,7 +6,7 @@ use crate::error::{CliError, ExitKind};
 use crate::session::Session;
 
 /// Describes how many deliveries succeeded, how many failed, and how many have not been attempted yet.
-pub(super) fn describe(outcome: JobOutcome) -> String {
+pub(super) fn describe_delivery_counts(outcome: JobOutcome) -> String {
     let ended = "failed (became dead letters or were taken over by a later job)";
     let failed = match (outcome.failed, outcome.retrying) {
         (0, 0) => "0 failed".to_owned(),
@@ -36,17 +36,17 @@ pub(super) fn failure_count(job: &DeadLetterJob) -> u64 {
 }
 
 /// Returns the error to report if some of a job's deliveries failed, or if the command stopped waiting for the job.
-pub(super) fn incomplete_error(job: &DeadLetterJob) -> CliError {
+pub(super) fn failed_or_unfinished_job_error(job: &DeadLetterJob) -> CliError {
     let outcome = job.outcome.unwrap_or_default();
     let id = &job.job;
     let tenant = &job.tenant;
     let message = match job.outcome {
-        Some(outcome) => describe(outcome),
+        Some(outcome) => describe_delivery_counts(outcome),
         None => "the job is making no progress".to_owned(),
     };
     let error = CliError::new(format!("complete the deliveries of job {id}"), message);
     let has_only_failures = failure_count(job) > 0 && outcome.delivered == 0;
-    let error = error.with_exit(if has_only_failures {
+    let error = error.with_exit_kind(if has_only_failures {
         ExitKind::Failed
     } else {
         ExitKind::PartialSuccess
@@ -67,7 +67,7 @@ pub(super) fn incomplete_error(job: &DeadLetterJob) -> CliError {
 }
 
 /// If a replay or retry job selected no deliveries, prints the reason and what to do instead.
-pub(super) async fn explain_empty(session: &Session, job: &DeadLetterJob) {
+pub(super) async fn explain_empty_job(session: &Session, job: &DeadLetterJob) {
     if job.total != Some(0) {
         return;
     }

@@ -34,7 +34,7 @@ pub(super) async fn wait_for_job(
     job: DeadLetterJob,
     token: &str,
 ) -> Result<DeadLetterJob, CliError> {
-    session.set_pending(Some(PendingRequest::Job {
+    session.set_pending_request(Some(PendingRequest::Job {
         tenant: job.tenant.clone(),
         job: job.job.clone(),
     }));
@@ -70,8 +70,8 @@ pub(super) async fn wait_for_job(
         }
     };
     let watched = poll_until_settled(job, POLL_INTERVAL, poll, on_progress).await;
-    let ended = watched.map_err(|error| session.with_pending(error))?;
-    session.set_pending(None);
+    let ended = watched.map_err(|error| session.add_pending_request_note(error))?;
+    session.set_pending_request(None);
     Ok(ended)
 }
 
@@ -150,7 +150,7 @@ async fn fetch_destination(session: &Session, job: &DeadLetterJob) -> Option<Des
 }
 
 /// Whether there is nothing more to wait for: the job was cancelled, or it is done and has no pending deliveries.
-fn is_settled(job: &DeadLetterJob) -> bool {
+fn is_cancelled_or_fully_settled(job: &DeadLetterJob) -> bool {
     let is_pending = job.outcome.is_some_and(|outcome| outcome.pending > 0);
     has_ended(job) && (!is_pending || job.state() == DeadLetterJobState::Cancelled)
 }
@@ -175,7 +175,7 @@ where
     F: Future<Output = Result<(DeadLetterJob, bool), CliError>>,
 {
     let mut failed = 0;
-    while !is_settled(&job) {
+    while !is_cancelled_or_fully_settled(&job) {
         if failed == 0 {
             on_progress(&job);
         }
@@ -216,16 +216,17 @@ pub(super) fn check_not_cancelled(job: &DeadLetterJob) -> Result<(), CliError> {
         list.push_str(&format!(" --destination {}", job.destination));
     }
     let error = CliError::new(format!("wait until job {} is done", job.job), message);
-    Err(error.with_exit(exit).with_suggested_command(&list))
+    Err(error.with_exit_kind(exit).with_suggested_command(&list))
 }
 
 /// Returns an error unless the job has ended and all its deliveries have succeeded. If `is_held` is true, the
 /// destination is paused or disabled. Waiting deliveries are then not an error, because the job can only queue them.
-pub(super) fn check_outcome(job: &DeadLetterJob, is_held: bool) -> Result<(), CliError> {
-    if outcome::failure_count(job) == 0 && (is_settled(job) || (has_ended(job) && is_held)) {
+pub(super) fn check_job_succeeded(job: &DeadLetterJob, is_held: bool) -> Result<(), CliError> {
+    if outcome::failure_count(job) == 0 && (is_cancelled_or_fully_settled(job) || (has_ended(job) && is_held))
+    {
         Ok(())
     } else {
-        Err(outcome::incomplete_error(job))
+        Err(outcome::failed_or_unfinished_job_error(job))
     }
 }
 
@@ -256,7 +257,7 @@ mod tests {
             async {
                 response
                     .map(|job| (job, false))
-                    .map_err(|exit| CliError::new("watch", "no").with_exit(exit))
+                    .map_err(|exit| CliError::new("watch", "no").with_exit_kind(exit))
             }
         };
         let running = job(DeadLetterJobState::Running, 0);
@@ -310,7 +311,7 @@ mod tests {
                 outcome,
                 ..job(state, 9)
             };
-            check_outcome(&job, is_held).map_err(|error| error.exit_kind())
+            check_job_succeeded(&job, is_held).map_err(|error| error.exit_kind())
         };
         let done = DeadLetterJobState::Done;
         let running = DeadLetterJobState::Running;

@@ -14,7 +14,7 @@ use crate::doctor::report::DoctorReport;
 use crate::doctor::survey::survey;
 use crate::doctor::{certificates, health};
 use crate::error::CliError;
-use crate::format::disk_bytes;
+use crate::format::format_disk_bytes;
 use crate::times;
 
 /// `pushrail doctor` warns if a node is more than this many log entries behind. A healthy node stays below this limit
@@ -58,7 +58,7 @@ pub async fn diagnose(client: &Client) -> Result<DoctorReport, CliError> {
         }
     }
     match client.get_verification(GetVerificationRequest {}).await {
-        Ok(latest) => check_verification(&mut report, &latest),
+        Ok(latest) => check_state_verification(&mut report, &latest),
         Err(error) => report.add_warning(
             format!("cannot get the result of the last state comparison: {error}"),
             "use --server to select a node that runs the same version as this command",
@@ -80,7 +80,7 @@ pub async fn diagnose_before_stopping(client: &Client, node: u64) -> Result<Doct
     let mut report = DoctorReport::default();
     report.add_fact("before_stopping", node);
     health::check_before_stopping(&mut report, &status.members, node);
-    check_size(&mut report, &status);
+    check_member_count(&mut report, &status);
     Ok(report)
 }
 
@@ -184,7 +184,7 @@ fn check_cluster(report: &mut DoctorReport, status: &ClusterStatusResponse) {
              destinations or give them a stored key",
         );
     }
-    check_size(report, status);
+    check_member_count(report, status);
     if status.members.iter().any(|member| member.format > status.format) {
         report.add_warning(
             format!(
@@ -197,7 +197,7 @@ fn check_cluster(report: &mut DoctorReport, status: &ClusterStatusResponse) {
     }
 }
 
-fn check_size(report: &mut DoctorReport, status: &ClusterStatusResponse) {
+fn check_member_count(report: &mut DoctorReport, status: &ClusterStatusResponse) {
     if status.members.len() == 1 {
         report.add_warning(
             "the cluster is a single node, so it is unavailable while that node is down, and its data has no other copy",
@@ -218,8 +218,8 @@ fn check_member(report: &mut DoctorReport, member: &Member, members: &[Member]) 
     if let (Some(free), Some(reserve)) = (member.disk_free_bytes, member.disk_reserve_bytes) {
         let problem = format!(
             "node {node} has {} of free disk space, and its reserve is {} (the minimum that it must keep free)",
-            disk_bytes(free),
-            disk_bytes(reserve)
+            format_disk_bytes(free),
+            format_disk_bytes(reserve)
         );
         if free < reserve {
             report.add_error(problem, MORE_SPACE);
@@ -292,7 +292,7 @@ fn check_member(report: &mut DoctorReport, member: &Member, members: &[Member]) 
     }
 }
 
-fn check_verification(report: &mut DoctorReport, latest: &GetVerificationResponse) {
+fn check_state_verification(report: &mut DoctorReport, latest: &GetVerificationResponse) {
     report.add_fact("last_comparison", &pushrail_api::json::of(latest)["outcome"]);
     for member in latest.digests.iter().filter(|member| member.differs) {
         report.add_error(

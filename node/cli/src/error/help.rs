@@ -71,7 +71,7 @@ impl ErrorHint {
     }
 
     /// Suggests connecting with TLS.
-    pub(super) fn use_tls(address: &str) -> Self {
+    pub(super) fn suggest_tls(address: &str) -> Self {
         Self::Command(format!(
             "the same command with --server https://{}; add --ca-file PATH if a private CA signed the node's \
              certificate",
@@ -80,14 +80,14 @@ impl ErrorHint {
     }
 
     /// Suggests looking up a destination type.
-    pub(super) fn for_kind(kind: &str) -> Self {
+    pub(super) fn for_destination_kind(kind: &str) -> Self {
         Self::Command(format!("pushrail kinds show {kind}"))
     }
 
     /// Returns advice for an error about invalid fields. If the destination type, a setting or a credential field is
     /// invalid, suggests a `pushrail kinds` command that shows the allowed values. Returns no advice if the message
     /// already says what is allowed.
-    pub(super) fn for_violations(invalid: &[Violation]) -> Option<Self> {
+    pub(super) fn for_invalid_fields(invalid: &[Violation]) -> Option<Self> {
         let lists_allowed = |item: &Violation| {
             ALLOWED_VALUE_PHRASES
                 .iter()
@@ -106,7 +106,7 @@ impl ErrorHint {
         let needs_hint = invalid
             .iter()
             .any(|item| is_kind_specific(item) && !lists_allowed(item));
-        needs_hint.then(|| Self::for_kind(DEFAULT_KIND))
+        needs_hint.then(|| Self::for_destination_kind(DEFAULT_KIND))
     }
 
     /// Returns the advice for an API error reason. By default this is the reason's remedy from `pushrail_api::reasons`.
@@ -155,7 +155,7 @@ impl ErrorHint {
                         .to_owned(),
                 ));
             }
-            _ => return Some(Self::Advice(to_message_style(reason.remedy))),
+            _ => return Some(Self::Advice(to_cli_message_style(reason.remedy))),
         };
         Some(Self::Command(command.to_owned()))
     }
@@ -168,7 +168,7 @@ fn strip_scheme(address: &str) -> &str {
 
 /// Converts a sentence to the style of CLI messages, with a lowercase start and no full stop. Text with several
 /// sentences is left unchanged.
-fn to_message_style(sentence: &str) -> String {
+fn to_cli_message_style(sentence: &str) -> String {
     let sentence = sentence.trim();
     let bare = sentence.strip_suffix('.').unwrap_or(sentence);
     if bare.contains(". ") {
@@ -204,7 +204,7 @@ mod tests {
         }
         assert_eq!(
             ErrorHint::for_reason("ALREADY_EXISTS").unwrap().render(),
-            format!("help: {}", to_message_style(ALREADY_EXISTS.remedy))
+            format!("help: {}", to_cli_message_style(ALREADY_EXISTS.remedy))
         );
         assert_eq!(
             ErrorHint::for_reason("REMOVED_SINCE").unwrap().render(),
@@ -220,7 +220,7 @@ mod tests {
                 field: (*field).to_owned(),
                 description: (*description).to_owned(),
             });
-            let help = ErrorHint::for_violations(&violations.collect::<Vec<_>>());
+            let help = ErrorHint::for_invalid_fields(&violations.collect::<Vec<_>>());
             help.map(|help| help.render())
         };
         let show = Some("try: pushrail kinds show webhook".to_owned());
@@ -247,7 +247,10 @@ mod tests {
 
     #[test]
     fn multiple_sentences_keep_their_style() {
-        assert_eq!(to_message_style("Ask another node."), "ask another node");
-        assert_eq!(to_message_style("Ask another. Give it."), "Ask another. Give it.");
+        assert_eq!(to_cli_message_style("Ask another node."), "ask another node");
+        assert_eq!(
+            to_cli_message_style("Ask another. Give it."),
+            "Ask another. Give it."
+        );
     }
 }

@@ -53,7 +53,7 @@ fn identical_tries_are_grouped() {
         tls: None,
     };
 
-    let lines = summarize_tries(&[
+    let lines = summarize_failed_tries(&[
         failed_try("a:1", "no"),
         failed_try("b:1", "no"),
         failed_try("a:1", "no"),
@@ -216,16 +216,16 @@ fn hint_names_requested_kind() {
     let rejected = || CliError::from_status("create it", &status);
 
     assert_eq!(
-        rejected().help(),
+        rejected().hint(),
         Some(&ErrorHint::Command("pushrail kinds show webhook".to_owned()))
     );
     assert_eq!(
-        rejected().with_destination_kind("queue").help(),
+        rejected().with_kind_in_suggested_command("queue").hint(),
         Some(&ErrorHint::Command("pushrail kinds show queue".to_owned()))
     );
     let other = CliError::new("create it", "no").with_suggested_command("pushrail cluster status");
     assert_eq!(
-        other.with_destination_kind("queue").help(),
+        other.with_kind_in_suggested_command("queue").hint(),
         Some(&ErrorHint::Command("pushrail cluster status".to_owned()))
     );
 }

@@ -30,7 +30,7 @@ pub(crate) struct ImportEventTypesArgs {
 /// Imports the document. Fails if any of its event types was skipped.
 pub(super) async fn run(session: &Session, import: ImportEventTypesArgs) -> Result<(), CliError> {
     let action = || format!("import event types from {}", import.file.display());
-    let document = input::read(&import.file)?;
+    let document = input::read_file_or_stdin(&import.file)?;
     if document.len() > IMPORT_BYTES_MAX {
         let reason = format!(
             "the file has {} bytes; the limit is {} MiB",
@@ -75,7 +75,7 @@ pub(super) async fn run(session: &Session, import: ImportEventTypesArgs) -> Resu
             ""
         },
     ));
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text,
         json: of(&response),
         names,
@@ -88,7 +88,7 @@ pub(super) async fn run(session: &Session, import: ImportEventTypesArgs) -> Resu
     }
     let reason = format!(
         "{} of {} skipped",
-        format::pluralize(skipped, "type", "types"),
+        format::count_with_noun(skipped, "type", "types"),
         response.results.len()
     );
     let exit = if skipped < response.results.len() {
@@ -96,5 +96,5 @@ pub(super) async fn run(session: &Session, import: ImportEventTypesArgs) -> Resu
     } else {
         ExitKind::Failed
     };
-    Err(CliError::new("import every event type", reason).with_exit(exit))
+    Err(CliError::new("import every event type", reason).with_exit_kind(exit))
 }

@@ -6,7 +6,7 @@ use pushrail_api::v1::delivery_result::Outcome;
 use pushrail_api::v1::{DeliveryResult, ReplayEventRequest};
 use serde_json::json;
 
-use crate::connection_args::{RequestIdFlag, TenantFlag, parse_text};
+use crate::connection_args::{RequestIdFlag, TenantFlag, parse_non_empty};
 use crate::error::{CliError, ExitKind};
 use crate::format;
 use crate::identity::IdentityFlag;
@@ -19,12 +19,12 @@ use crate::table::format_table;
 #[derive(Debug, Args)]
 pub(crate) struct ReplayEventArgs {
     /// The event's ID
-    #[arg(value_parser = parse_text)]
+    #[arg(value_parser = parse_non_empty)]
     event: String,
     #[command(flatten)]
     tenant: TenantFlag,
     /// Replay only to this destination [default: every destination that the event was routed to]
-    #[arg(long, value_parser = parse_text)]
+    #[arg(long, value_parser = parse_non_empty)]
     destination: Option<String>,
     #[command(flatten)]
     rerun: RerunFlags,
@@ -57,15 +57,15 @@ pub(super) async fn run(session: &Session, replay: ReplayEventArgs) -> Result<()
                 .unwrap_or_default(),
         })
     };
-    let response = session.send_change(action, &replay.request, send).await?;
+    let response = session.send_write_request(action, &replay.request, send).await?;
     let rows = response.results.iter().map(|result| {
         vec![
             result.delivery.clone(),
             result.destination.clone(),
-            format::humanize(&format::again(result.outcome)),
+            format::humanize_enum_name(&format::again(result.outcome)),
         ]
     });
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text: format_table(&["delivery", "destination", "outcome"], rows),
         json: json!({
             "results": response.results.iter().map(of).collect::<Vec<_>>(),
@@ -75,7 +75,7 @@ pub(super) async fn run(session: &Session, replay: ReplayEventArgs) -> Result<()
         names: response
             .results
             .iter()
-            .filter(|result| is_sent(result))
+            .filter(|result| is_started_or_in_progress(result))
             .map(|result| result.delivery.clone())
             .collect(),
     })?;
@@ -93,17 +93,24 @@ pub(super) async fn run(session: &Session, replay: ReplayEventArgs) -> Result<()
         "pushrail events explain {} --tenant {}",
         replay.event, replay.tenant.tenant
     );
-    check_all_sent(&response.results, action(), &help)
+    check_all_deliveries_started(&response.results, action(), &help)
 }
 
 /// Whether a delivery to the destination was started or is already in progress.
-fn is_sent(result: &DeliveryResult) -> bool {
+fn is_started_or_in_progress(result: &DeliveryResult) -> bool {
     matches!(result.outcome(), Outcome::Started | Outcome::Underway)
 }
 
 /// Returns an error unless the event is being sent to every destination.
-fn check_all_sent(results: &[DeliveryResult], action: String, help: &str) -> Result<(), CliError> {
-    let sent = results.iter().filter(|result| is_sent(result)).count();
+fn check_all_deliveries_started(
+    results: &[DeliveryResult],
+    action: String,
+    help: &str,
+) -> Result<(), CliError> {
+    let sent = results
+        .iter()
+        .filter(|result| is_started_or_in_progress(result))
+        .count();
     let (message, exit) = if results.is_empty() {
         (
             "the event was not routed to any destination".to_owned(),
@@ -113,7 +120,7 @@ fn check_all_sent(results: &[DeliveryResult], action: String, help: &str) -> Res
         return Ok(());
     } else {
         let left = results.len() - sent;
-        let total = format::pluralize(results.len(), "destination", "destinations");
+        let total = format::count_with_noun(results.len(), "destination", "destinations");
         let exit = if sent == 0 {
             ExitKind::Conflict
         } else {
@@ -132,7 +139,7 @@ fn check_all_sent(results: &[DeliveryResult], action: String, help: &str) -> Res
         help
     };
     Err(CliError::new(action, message)
-        .with_exit(exit)
+        .with_exit_kind(exit)
         .with_suggested_command(help))
 }
 
@@ -150,7 +157,7 @@ mod tests {
                     ..DeliveryResult::default()
                 })
                 .collect();
-            check_all_sent(&results, "replay".to_owned(), "").map_err(|error| error.exit_kind())
+            check_all_deliveries_started(&results, "replay".to_owned(), "").map_err(|error| error.exit_kind())
         };
 
         assert_eq!(exit(&[Outcome::Started, Outcome::Underway]), Ok(()));

@@ -136,7 +136,7 @@ fn describe_batch_rejection(rejection: &Refusal, delivery: &str) -> String {
     };
     format!(
         "an earlier batch of {} was rejected because of one event other than this one: {}{}",
-        format::pluralize(
+        format::count_with_noun(
             usize::try_from(rejection.events).unwrap_or_default(),
             "event",
             "events"

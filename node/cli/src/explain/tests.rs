@@ -149,7 +149,7 @@ fn explains_routing_attempts_and_next_step() {
     };
 
     assert_eq!(
-        render(&explanation, RouteFilter::All, &fixed_formatter()),
+        render(&explanation, RoutingDecisionFilter::All, &fixed_formatter()),
         "\
 evt_1  order.paid  (application/json, 1.2 KiB)
 tenant     acme
@@ -227,7 +227,7 @@ dlv_1 → hooks  (webhook https://hooks.example/in)
 fn explains_event_without_routes() {
     let mut text = String::new();
 
-    write_routing(&mut text, &[], RouteFilter::Matched);
+    write_routing(&mut text, &[], RoutingDecisionFilter::Matched);
 
     assert_eq!(text, "routing    the tenant had no routes\n");
 }
@@ -241,7 +241,7 @@ fn unmatched_routes_are_hidden_by_default() {
     ];
     let mut text = String::new();
 
-    write_routing(&mut text, &decisions, RouteFilter::Matched);
+    write_routing(&mut text, &decisions, RoutingDecisionFilter::Matched);
 
     assert_eq!(
         text,

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{CliError, ExitKind};
-use crate::export::to_cli_error;
+use crate::export::io_error_mapper;
 use crate::stdout::{self, PipeState};
 
 /// The progress of an export.
@@ -54,7 +54,7 @@ impl ExportTarget {
         let last = match fs::read(&position) {
             Ok(bytes) => Some(parse_position(&position, &bytes)?),
             Err(error) if error.kind() == ErrorKind::NotFound => None,
-            Err(error) => return Err(to_cli_error(action())(error)),
+            Err(error) => return Err(io_error_mapper(action())(error)),
         };
         let is_resuming = last.is_some();
         let last = last.unwrap_or_else(|| new.clone());
@@ -70,20 +70,20 @@ impl ExportTarget {
         }
         let mut options = OpenOptions::new();
         let file = options.write(true).create(true).truncate(false).open(path);
-        let mut file = file.map_err(to_cli_error(action()))?;
+        let mut file = file.map_err(io_error_mapper(action()))?;
         match file.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
                 return Err(CliError::new(action(), "another export is writing to the file")
-                    .with_exit(ExitKind::Conflict));
+                    .with_exit_kind(ExitKind::Conflict));
             }
-            Err(TryLockError::Error(error)) => return Err(to_cli_error(action())(error)),
+            Err(TryLockError::Error(error)) => return Err(io_error_mapper(action())(error)),
         }
-        let length = file.metadata().map_err(to_cli_error(action()))?.len();
+        let length = file.metadata().map_err(io_error_mapper(action()))?.len();
         if length > 0 && !is_resuming {
             let message = "the file already exists, and is not the output of an interrupted export";
             return Err(CliError::new(action(), message)
-                .with_exit(ExitKind::Conflict)
+                .with_exit_kind(ExitKind::Conflict)
                 .with_advice("choose another file, or delete this one"));
         }
         if length < last.bytes {
@@ -99,7 +99,7 @@ impl ExportTarget {
         let truncated = file
             .set_len(last.bytes)
             .and_then(|()| file.seek(SeekFrom::End(0)));
-        truncated.map_err(to_cli_error(action()))?;
+        truncated.map_err(io_error_mapper(action()))?;
         let mut this = Self::File {
             file,
             path: path.to_owned(),
@@ -115,7 +115,7 @@ impl ExportTarget {
             return stdout::write(text.as_bytes());
         };
         let written = file.write_all(text.as_bytes());
-        written.map_err(to_cli_error(format!("write to {}", path.display())))?;
+        written.map_err(io_error_mapper(format!("write to {}", path.display())))?;
         Ok(PipeState::Open)
     }
 
@@ -133,7 +133,7 @@ impl ExportTarget {
             out.sync_data()?;
             fs::rename(&new, &*position)
         });
-        saved.map_err(to_cli_error(format!("write to {}", position.display())))
+        saved.map_err(io_error_mapper(format!("write to {}", position.display())))
     }
 
     /// Completes the export and deletes its position file.
@@ -142,7 +142,7 @@ impl ExportTarget {
             return Ok(());
         };
         let finished = file.sync_data().and_then(|()| fs::remove_file(position));
-        finished.map_err(to_cli_error(format!("complete {}", path.display())))
+        finished.map_err(io_error_mapper(format!("complete {}", path.display())))
     }
 }
 

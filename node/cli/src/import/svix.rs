@@ -21,7 +21,7 @@ use self::history::DeletedObjectPolicy;
 use self::plan::EndpointPlanner;
 use self::report::ImportReport;
 use self::source::SvixClient;
-use crate::connection_args::{parse_text, parse_trimmed};
+use crate::connection_args::{parse_id_or_address, parse_non_empty};
 use crate::error::{CliError, ExitKind};
 use crate::session::Session;
 use crate::{format, input};
@@ -33,16 +33,16 @@ const CONCURRENT_APPLICATIONS: usize = 4;
 #[derive(Debug, Args)]
 pub(crate) struct SvixArgs {
     /// URL of the Svix server, without /api/v1
-    #[arg(long, value_name = "URL", value_parser = parse_trimmed)]
+    #[arg(long, value_name = "URL", value_parser = parse_id_or_address)]
     from: String,
     /// File that contains a Svix API token, or - for stdin
     #[arg(long, value_name = "FILE")]
     token_file: PathBuf,
     /// Import only the application with this UID or ID. Repeat the flag for several applications [default: all]
-    #[arg(long = "app", value_name = "APPLICATION", value_parser = parse_text)]
+    #[arg(long = "app", value_name = "APPLICATION", value_parser = parse_non_empty)]
     applications: Vec<String>,
     /// Prefix of the signature headers. Use webhook- if Svix sends webhook-signature instead of svix-signature
-    #[arg(long, value_name = "PREFIX", default_value = "svix-", value_parser = parse_text)]
+    #[arg(long, value_name = "PREFIX", default_value = "svix-", value_parser = parse_non_empty)]
     header_prefix: String,
     /// Also create the objects that were deleted in Pushrail, for example after a trial import
     #[arg(long)]
@@ -71,14 +71,14 @@ pub(super) async fn run(session: &Session, import: SvixArgs) -> Result<(), CliEr
 
     let report = &copier.report;
     if outcome.is_ok() || !report.is_empty() {
-        session.show(&report.to_output(import.dry_run))?;
+        session.print_output(&report.to_output(import.dry_run))?;
     }
     outcome?;
     match report.problem_count() {
         0 => Ok(()),
         count => {
-            let reason = format!("found {}", format::pluralize(count, "problem", "problems"));
-            Err(CliError::new("import everything from Svix", reason).with_exit(ExitKind::PartialSuccess))
+            let reason = format!("found {}", format::count_with_noun(count, "problem", "problems"));
+            Err(CliError::new("import everything from Svix", reason).with_exit_kind(ExitKind::PartialSuccess))
         }
     }
 }

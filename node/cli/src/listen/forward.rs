@@ -7,7 +7,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use pushrail_adapters::adapter::{DestinationClient, OutgoingEvent, SendFault, SendResult};
 use pushrail_adapters::auth::sign::standard_webhooks::SigningSecret;
 use pushrail_adapters::net::{NetConfig, OutboundNetwork};
-use pushrail_adapters::send::{GRACE, send};
+use pushrail_adapters::send::{GRACE, send_catching_panics};
 use pushrail_adapters::settings::InvalidField;
 use pushrail_adapters::{registry, rules};
 use pushrail_api::convert;
@@ -59,7 +59,7 @@ pub(super) struct Forwarder {
 impl Forwarder {
     /// Validates the URL and the secret, without connecting.
     pub(super) fn new(url: &str, options: ForwardOptions<'_>) -> Result<Self, CliError> {
-        let url = complete_url(url);
+        let url = add_default_scheme_and_host(url);
         let (secret, generated_secret) = match options.secret_file {
             Some(path) => (input::read_text(path)?.trim().to_owned(), None),
             None => {
@@ -98,7 +98,8 @@ impl Forwarder {
             credential: json!({ "secret": secret }).to_string().into(),
             ..DestinationSpec::default()
         };
-        let link = registry::open(&spec, &net).map_err(|invalid| invalid_config_error(&url, &invalid))?;
+        let link = registry::open_destination_client(&spec, &net)
+            .map_err(|invalid| invalid_config_error(&url, &invalid))?;
         Ok(Self {
             url,
             generated_secret,
@@ -121,7 +122,7 @@ impl Forwarder {
             }
         };
         let outcome = registry::find_adapter(KIND).map_or(Outcome::Delivered, |adapter| {
-            rules::classify(adapter.spec(), &reply)
+            rules::classify_send_result(adapter.spec(), &reply)
         });
         TestDestinationResponse {
             event: event.event.clone(),
@@ -160,7 +161,7 @@ impl Forwarder {
             is_transformed: false,
             overrides: None,
         };
-        send(self.link.as_ref(), &[dispatch], self.time_limit + GRACE).await
+        send_catching_panics(self.link.as_ref(), &[dispatch], self.time_limit + GRACE).await
     }
 }
 
@@ -186,7 +187,7 @@ pub(super) fn failure_hint(result: &TestDestinationResponse) -> Option<&'static 
 }
 
 /// Completes a URL. The scheme defaults to `http`, and a port without a host, such as `3000/hook`, is on localhost.
-fn complete_url(url: &str) -> String {
+fn add_default_scheme_and_host(url: &str) -> String {
     let url = url.trim();
     let is_scheme = |(scheme, _): &(&str, &str)| !scheme.contains('/');
     let (scheme, rest) = url.split_once("://").filter(is_scheme).unwrap_or(("http", url));
@@ -242,7 +243,7 @@ mod tests {
             ("https://:8443/hook", "https://localhost:8443/hook"),
             ("127.0.0.1:3000", "http://127.0.0.1:3000"),
         ] {
-            assert_eq!(complete_url(input), url);
+            assert_eq!(add_default_scheme_and_host(input), url);
         }
     }
 

@@ -14,14 +14,14 @@ const BODY_CHARS_MAX: usize = 200;
 const TYPE_WIDTH: usize = 16;
 
 /// Formats the human-readable line.
-pub(super) fn to_text(
+pub(super) fn format_event_line(
     times: &TimeFormatter,
     event: &Event,
     forwarded: Option<&TestDestinationResponse>,
 ) -> String {
     let forwarded = match forwarded {
         Some(forwarded) => format_response(forwarded),
-        None => format::bytes(event.payload.len()),
+        None => format::format_bytes(event.payload.len()),
     };
     let line = format!(
         "{}  {}  {:TYPE_WIDTH$}  {forwarded}",
@@ -131,7 +131,7 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                to_text(&fixed_formatter(), &event(), forwarded.as_ref()),
+                format_event_line(&fixed_formatter(), &event(), forwarded.as_ref()),
                 format!("{prefix}{expected}")
             );
         }

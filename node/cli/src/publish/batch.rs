@@ -10,7 +10,7 @@ use pushrail_api::v1::{PublishBatchRequest, PublishResult, Receipt, publish_resu
 use tonic::Status;
 
 use super::invalid_json_warning;
-use super::tally::{BatchTally, EventError, format_ranges};
+use super::tally::{BatchTally, EventError, format_number_ranges};
 use crate::connection_args::OutputFormat;
 use crate::error::CliError;
 use crate::session::Session;
@@ -63,7 +63,7 @@ pub(super) async fn publish(session: &Session, batch: Batch, key: &str) -> Resul
     tally.record_unsent(calls.flatten().map(|item| item.number));
     bar.finish_and_clear();
     session.warn(&format!("{} of {total} accepted", tally.accepted));
-    tally.finish(key)
+    tally.check_all_accepted(key)
 }
 
 /// Prints a single warning that covers every event that has a JSON content type but a payload that is not valid JSON.
@@ -74,7 +74,10 @@ fn warn_invalid_json(session: &Session, batch: &Batch) {
     });
     let (numbers, faults): (Vec<usize>, Vec<String>) = faults.unzip();
     if let Some(first) = faults.first() {
-        session.warn(&invalid_json_warning(&format_ranges(batch.unit, &numbers), first));
+        session.warn(&invalid_json_warning(
+            &format_number_ranges(batch.unit, &numbers),
+            first,
+        ));
     }
 }
 
@@ -137,12 +140,12 @@ fn print_result(
         (OutputFormat::Table, Ok(receipt)) => {
             let duplicate = if receipt.duplicate { "  duplicate" } else { "" };
             let count = usize::try_from(receipt.deliveries).unwrap_or(usize::MAX);
-            let deliveries = format::pluralize(count, "delivery", "deliveries");
+            let deliveries = format::count_with_noun(count, "delivery", "deliveries");
             format!("{}  {deliveries}{duplicate}", receipt.event)
         }
         (OutputFormat::Name | OutputFormat::Table, Err(_)) => return Ok(()),
     };
-    session.write(format!("{line}\n").as_bytes())
+    session.write_stdout(format!("{line}\n").as_bytes())
 }
 
 fn progress_bar(total: usize) -> ProgressBar {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use pushrail_api::v1::NewEvent;
 
-use crate::connection_args::parse_text;
+use crate::connection_args::parse_non_empty;
 use crate::error::CliError;
 use crate::input::parse_name_value;
 use crate::times::TimeFormatter;
@@ -17,7 +17,7 @@ pub(super) struct EventDetailFlags {
     #[arg(long = "attribute", value_name = "NAME=VALUE", value_parser = parse_name_value, conflicts_with = "batch_file")]
     attributes: Vec<(String, String)>,
     /// Events with the same ordering key are delivered to each destination in the order in which they were accepted
-    #[arg(long, value_name = "KEY", value_parser = parse_text, conflicts_with = "batch_file")]
+    #[arg(long, value_name = "KEY", value_parser = parse_non_empty, conflicts_with = "batch_file")]
     ordering_key: Option<String>,
     /// When the event happened [default: now]
     #[arg(long, value_name = "TIME", conflicts_with = "batch_file")]

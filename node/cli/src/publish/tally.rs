@@ -29,7 +29,7 @@ impl EventError {
         let error = CliError::from_status("publish", status);
         Self {
             rejection: Refusal::of(status, at),
-            help: error.help().cloned(),
+            help: error.hint().cloned(),
             exit: error.exit_kind(),
         }
     }
@@ -42,7 +42,7 @@ impl EventError {
                 reason: cause.status().and_then(failure::reason),
                 accepted: cause.accepted(),
             },
-            help: error.help().cloned(),
+            help: error.hint().cloned(),
             exit: error.exit_kind(),
         }
     }
@@ -93,7 +93,7 @@ impl BatchTally {
     }
 
     /// Returns an error unless all events were accepted.
-    pub(super) fn finish(&self, key: &str) -> Result<(), CliError> {
+    pub(super) fn check_all_accepted(&self, key: &str) -> Result<(), CliError> {
         let rejected: usize = self.groups.iter().map(|(_, lines)| lines.len()).sum();
         let missing = rejected + self.unsent.len();
         if missing == 0 {
@@ -102,7 +102,7 @@ impl BatchTally {
         let total = missing + self.accepted;
         let action = format!(
             "publish {missing} of {}",
-            format::pluralize(total, "event", "events")
+            format::count_with_noun(total, "event", "events")
         );
         let mut shown = self
             .groups
@@ -111,10 +111,10 @@ impl BatchTally {
             .map(|(reason, numbers)| format_error_group(reason, self.unit, numbers));
         let message = match self.groups.as_slice() {
             [_] => shown.next().unwrap_or_default(),
-            _ => format::pluralize(self.groups.len(), "error", "different errors"),
+            _ => format::count_with_noun(self.groups.len(), "error", "different errors"),
         };
         let mut error = CliError::new(action, message)
-            .with_exit(self.exit_kind())
+            .with_exit_kind(self.exit_kind())
             .with_notes(shown);
         if self.groups.len() > ERRORS_SHOWN_MAX {
             let more = self.groups.len() - ERRORS_SHOWN_MAX;
@@ -122,13 +122,18 @@ impl BatchTally {
                 .with_notes([format!("and {more} more; use -o json to see each event's error")].into_iter());
         }
         if !self.unsent.is_empty() {
-            error = error
-                .with_notes([format!("{}: not sent", format_ranges(self.unit, &self.unsent))].into_iter());
+            error = error.with_notes(
+                [format!(
+                    "{}: not sent",
+                    format_number_ranges(self.unit, &self.unsent)
+                )]
+                .into_iter(),
+            );
         }
         error = error.with_notes(self.notes.iter().cloned());
         let help = self.groups.iter().find_map(|(reason, _)| reason.help.as_ref());
         if let Some(help) = help {
-            error = error.with_help(help.clone());
+            error = error.with_hint(help.clone());
         }
         let is_uncertain =
             |(rejected, _): &(EventError, _)| rejected.rejection.accepted == Some(Accepted::Unknown);
@@ -170,11 +175,15 @@ fn format_error_group(
         }
         Some(Accepted::Unknown | Accepted::No) | None => "",
     };
-    format!("{}: {}{accepted}", format_ranges(unit, numbers), reason.wrong)
+    format!(
+        "{}: {}{accepted}",
+        format_number_ranges(unit, numbers),
+        reason.wrong
+    )
 }
 
 /// Formats numbers as ranges, such as "line 3", "lines 1-500, 503" or "event 3".
-pub(super) fn format_ranges(unit: &str, numbers: &[usize]) -> String {
+pub(super) fn format_number_ranges(unit: &str, numbers: &[usize]) -> String {
     let mut runs: Vec<(usize, usize)> = Vec::new();
     for &number in numbers {
         match runs.last_mut() {
@@ -225,7 +234,7 @@ mod tests {
         }
         tally.accepted = 3;
 
-        let error = tally.finish("cli-1").unwrap_err();
+        let error = tally.check_all_accepted("cli-1").unwrap_err();
 
         assert_eq!(
             error.render(),
@@ -237,7 +246,7 @@ mod tests {
     #[test]
     fn total_failure_keeps_exit_code_and_key() {
         let mut tally = BatchTally::new("line");
-        let silent = CliError::new("publish", "no response").with_exit(ExitKind::Unavailable);
+        let silent = CliError::new("publish", "no response").with_exit_kind(ExitKind::Unavailable);
         let cause = ClientError::Unanswered {
             lost: Lost::Time,
             accepted: Some(Accepted::Unknown),
@@ -246,7 +255,7 @@ mod tests {
         tally.record_rejected(1, EventError::from_call_error(&silent, &cause));
         tally.record_unsent(2..=9);
 
-        let error = tally.finish("cli-1").unwrap_err();
+        let error = tally.check_all_accepted("cli-1").unwrap_err();
 
         assert_eq!(
             error.render(),

@@ -3,8 +3,10 @@
 use clap::Args;
 use pushrail_api::v1::{DeleteTenantRequest, GetTenantRequest};
 
-use crate::change_args::{ConfirmFlag, VersionFlag, linearizable, print_removed, print_removed_with_message};
-use crate::connection_args::{RequestIdFlag, parse_text};
+use crate::change_args::{
+    ConfirmFlag, VersionFlag, linearizable_consistency, print_removed, print_removed_with_message,
+};
+use crate::connection_args::{RequestIdFlag, parse_non_empty};
 use crate::error::{CliError, ExitKind};
 use crate::expunge::{DISK_NOTICE, POLL_INTERVAL};
 use crate::session::{ErrorContext as _, Session};
@@ -13,7 +15,7 @@ use crate::session::{ErrorContext as _, Session};
 #[derive(Debug, Args)]
 pub(crate) struct DeleteArgs {
     /// The tenant's ID
-    #[arg(value_parser = parse_text)]
+    #[arg(value_parser = parse_non_empty)]
     tenant: String,
     /// Also delete the tenant's API keys, routes and destinations, and cancel its jobs, scheduled deliveries and dead
     /// letters
@@ -37,7 +39,7 @@ pub(super) async fn run(session: &Session, args: DeleteArgs) -> Result<(), CliEr
     } else {
         format!("delete tenant {tenant}")
     };
-    args.confirm.require(&action)?;
+    args.confirm.require_yes(&action)?;
     let delete = |request_id| {
         session.client.delete_tenant(DeleteTenantRequest {
             tenant: tenant.to_owned(),
@@ -47,7 +49,9 @@ pub(super) async fn run(session: &Session, args: DeleteArgs) -> Result<(), CliEr
             request_id,
         })
     };
-    let response = session.send_change(|| action, &args.request, delete).await?;
+    let response = session
+        .send_write_request(|| action, &args.request, delete)
+        .await?;
     if args.erase_payloads && !response.erases_payloads {
         let reason = format!(
             "the tenant was deleted, but the node is too old for --erase-payloads; run `pushrail tenants expunge \
@@ -78,7 +82,7 @@ pub(super) async fn run(session: &Session, args: DeleteArgs) -> Result<(), CliEr
 async fn is_deleting(session: &Session, tenant: &str) -> Result<bool, CliError> {
     let request = GetTenantRequest {
         tenant: tenant.to_owned(),
-        consistency: linearizable(),
+        consistency: linearizable_consistency(),
     };
     let found = session.client.get_tenant(request).await;
     match found

@@ -10,7 +10,7 @@ use pushrail_api::{failure, reasons};
 use tonic::Status;
 
 use crate::page_layout::{self, PageReply, PageResult};
-use crate::pages::draft_test::{self, DraftTestResult};
+use crate::pages::draft_test::{self, DraftDestinationTestResult};
 use crate::pages::setup::{self, SetupSteps};
 use crate::pages::{credential, route};
 use crate::params::Params;
@@ -25,7 +25,7 @@ const FILTER: &str = "subscription.filter";
 
 #[derive(Template)]
 #[template(path = "console/add.html")]
-struct AddPage<'a> {
+struct AddDestinationPage<'a> {
     href: String,
     /// The name of the system that the visitor has to prepare, such as "PostgreSQL" or "your endpoint".
     receiver: &'a str,
@@ -35,28 +35,28 @@ struct AddPage<'a> {
     form: Form,
     test_type: &'a str,
     known_types: Vec<EventType>,
-    test: Option<DraftTestResult>,
+    test: Option<DraftDestinationTestResult>,
     repeats: String,
     rules: Table,
 }
 
-pub(super) async fn handle(request: &ConsoleRequest, kind: &str) -> PageResult {
+pub(super) async fn handle_add_destination_form(request: &ConsoleRequest, kind: &str) -> PageResult {
     let api_request = GetKindRequest {
         kind: kind.to_owned(),
     };
-    let mut kind = request.call(api_request).await?.kind.unwrap_or_default();
-    kind_fields::drop_unavailable(&mut kind, &kind_fields::JsonObject::new());
-    let known_types = route::load_known_types(request).await?;
+    let mut kind = request.call_api(api_request).await?.kind.unwrap_or_default();
+    kind_fields::drop_unavailable_settings(&mut kind, &kind_fields::JsonObject::new());
+    let known_types = route::load_known_event_types(request).await?;
     let mut test = None;
     let mut rejection = None;
     let (values, notice) = if request.is_post() {
         if request.params.has("try") {
-            match draft_test::run(request, &kind, &known_types).await {
+            match draft_test::send_test_event(request, &kind, &known_types).await {
                 Ok(tested) => test = Some(tested),
                 Err(error) => rejection = Some(error),
             }
         } else {
-            match create(request, &kind).await {
+            match create_destination(request, &kind).await {
                 Ok(reply) => return Ok(reply),
                 Err(error) => rejection = Some(error),
             }
@@ -71,12 +71,12 @@ pub(super) async fn handle(request: &ConsoleRequest, kind: &str) -> PageResult {
 
     let mut form = build_form(request, &kind, known_types.clone());
     form.notice = notice;
-    let status = form.fill(&values, rejection);
+    let status = form.fill_values_and_errors(&values, rejection);
     let events = form
         .sections
         .iter()
         .position(|section| section.has_field(PATTERNS));
-    let page = AddPage {
+    let page = AddDestinationPage {
         href: request.object_url("catalogue", &kind.kind),
         receiver: match kind.family.as_str() {
             "webhooks" => "your endpoint",
@@ -102,8 +102,9 @@ fn build_form(request: &ConsoleRequest, kind: &Kind, known_types: Vec<EventType>
     let name = Field::new("destination", "Name", InputControl::Text)
         .required()
         .with_hint("A name of your choice. It can contain letters, digits, `-`, `_` and `.`");
-    let (mut main, advanced) = kind_fields::build_main_and_advanced(kind, "settings", &kind.settings);
-    let (credential, optional) = kind_fields::build_main_and_advanced(kind, "credential", &kind.credential);
+    let (mut main, advanced) = kind_fields::build_main_and_advanced_inputs(kind, "settings", &kind.settings);
+    let (credential, optional) =
+        kind_fields::build_main_and_advanced_inputs(kind, "credential", &kind.credential);
     main.insert(0, name);
     main.extend(credential);
     let filter = Field::new(FILTER, "Filter", InputControl::TextArea)
@@ -116,14 +117,14 @@ fn build_form(request: &ConsoleRequest, kind: &Kind, known_types: Vec<EventType>
         .with_section("", vec![type_picker::build_field(PATTERNS, known_types)])
         .with_collapsed_section(
             "Filter by content",
-            Vec::from_iter(request.offers_filters().then_some(filter)),
+            Vec::from_iter(request.allows_filters().then_some(filter)),
         );
     form.lead = kind.description.replace('`', "");
     form.back = request.list_url("catalogue", &[]);
     form
 }
 
-async fn create(request: &ConsoleRequest, kind: &Kind) -> PageResult {
+async fn create_destination(request: &ConsoleRequest, kind: &Kind) -> PageResult {
     let form = &request.params;
     let (settings, credential) = draft_test::read_settings_and_credential(kind, form)?;
     let patterns = type_picker::patterns_to_save(form, PATTERNS, &[])?;
@@ -153,9 +154,9 @@ async fn create(request: &ConsoleRequest, kind: &Kind) -> PageResult {
         request_id: form.get_trimmed("request_id"),
         ..Default::default()
     };
-    let created = match request.call(api_request.clone()).await {
+    let created = match request.call_api(api_request.clone()).await {
         Err(error) if failure::reason(&error).as_deref() == Some(reasons::FORMAT_NEEDED.name) => {
-            create_in_two_steps(request, api_request, &mut lead).await?
+            create_destination_then_route(request, api_request, &mut lead).await?
         }
         created => created?,
     };
@@ -167,7 +168,7 @@ async fn create(request: &ConsoleRequest, kind: &Kind) -> PageResult {
 }
 
 /// Creates the destination and then its route, because a cluster below data format 3 cannot create both at once.
-async fn create_in_two_steps(
+async fn create_destination_then_route(
     request: &ConsoleRequest,
     mut api_request: CreateDestinationRequest,
     lead: &mut String,
@@ -180,10 +181,10 @@ async fn create_in_two_steps(
             filter: Some(filter.clone()),
             ..Default::default()
         };
-        request.call(test).await?;
+        request.call_api(test).await?;
     }
     let request_id = api_request.request_id.clone();
-    let created = request.call(api_request).await?;
+    let created = request.call_api(api_request).await?;
     let destination = created.destination.clone().unwrap_or_default().destination;
     for (index, pattern) in patterns.into_iter().enumerate() {
         let route = CreateRouteRequest {
@@ -195,7 +196,7 @@ async fn create_in_two_steps(
         };
         // Only the next page shows the generated secret, so report a failure on that page instead of returning an error
         // page.
-        if let Err(error) = request.call(route).await {
+        if let Err(error) = request.call_api(route).await {
             *lead = format!(
                 "The destination will not receive all the events that you selected, because a route could not \
                  be created: {}",

@@ -43,7 +43,7 @@ pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
     let id = request.params.get("destination");
     let now = jiff::Timestamp::now().as_microsecond();
     let micros = |micros: i64| u64::try_from(micros).unwrap_or_default();
-    let since_micros = micros(now - chart::range_minutes(params) * 60_000_000);
+    let since_micros = micros(now - chart::selected_range_minutes(params) * 60_000_000);
     let is_available = request.console.backend.data_format() >= FORMAT_V3;
     let mut counted = CountBackfillResponse::default();
     for _ in (0..COUNT_PAGES_MAX).filter(|_| is_available && !id.is_empty()) {
@@ -54,7 +54,7 @@ pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
             page_token: counted.next_page_token.clone(),
             ..Default::default()
         };
-        counted = request.call(api_request).await?.plus(&counted);
+        counted = request.call_api(api_request).await?.plus(&counted);
         if counted.next_page_token.is_empty() {
             break;
         }
@@ -67,7 +67,7 @@ pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
     let options = [("", "Select a destination")].into_iter().chain(names);
     let page = BackfillPage {
         request,
-        filters: chart::range_filter(params).with_select("destination", "Destination", options),
+        filters: chart::time_range_dropdown(params).with_select("destination", "Destination", options),
         is_available,
         id,
         since_micros,
@@ -77,7 +77,10 @@ pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
         action: match (is_partial, counted.to_send) {
             (true, _) => Some("Send all matching events".to_owned()),
             (false, 0) => None,
-            (false, count) => Some(format!("Send {}", display::pluralize(count, "event", "events"))),
+            (false, count) => Some(format!(
+                "Send {}",
+                display::count_with_noun(count, "event", "events")
+            )),
         },
         filter_failed: counted.filter_failed,
         skipped: skip_reasons(counted.skipped),
@@ -104,6 +107,6 @@ pub(super) async fn start(request: &ConsoleRequest) -> PageResult {
         request_id: form.get_trimmed("request_id"),
         ..Default::default()
     };
-    let response = request.call(api_request).await?;
+    let response = request.call_api(api_request).await?;
     jobs::redirect_to_job(request, response.job, &response.token)
 }

@@ -20,7 +20,7 @@ struct KindCard {
 }
 
 pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
-    let mut kinds = request.call(ListKindsRequest {}).await?.kinds;
+    let mut kinds = request.call_api(ListKindsRequest {}).await?.kinds;
     // List the webhook types first, because most users want a webhook.
     kinds.sort_by_key(|kind| {
         (

@@ -31,7 +31,7 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
         page_token: params.get_trimmed("page"),
         ..Default::default()
     };
-    let (found, warning) = search::empty_if_rejected(request.call(api_request).await)?;
+    let (found, warning) = search::empty_if_rejected(request.call_api(api_request).await)?;
     let filters = Some(
         FilterForm::new(params, search)
             .with_destination_select(&destinations::load_first_page(request).await?.destinations),
@@ -84,7 +84,7 @@ fn change_row(change: &Change) -> Row {
             (None, None) => format!("{}: hidden", field.field),
         });
     let touched = (change.deliveries_touched > 0)
-        .then(|| display::pluralize(change.deliveries_touched, "delivery", "deliveries"));
+        .then(|| display::count_with_noun(change.deliveries_touched, "delivery", "deliveries"));
     let actor = change.actor.clone().unwrap_or_default();
     Row::new([
         Cell::time(change.at),

@@ -22,7 +22,7 @@ const COLUMNS: &[(&str, &str)] = &[
 ];
 
 pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
-    let status = request.call(ClusterStatusRequest {}).await?;
+    let status = request.call_api(ClusterStatusRequest {}).await?;
     let own = status
         .members
         .iter()
@@ -55,7 +55,7 @@ pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
         status.members.iter().map(|member| member_row(member, &broken)),
     )
     .with_empty_message("Nodes appear here after the cluster is initialized. For instructions, run:")
-    .with_empty_command("pushrail cluster init --help".to_owned());
+    .with_command_when_empty("pushrail cluster init --help".to_owned());
     ListPage {
         title: "Cluster",
         warning,
@@ -79,7 +79,7 @@ fn cluster_warning(status: &ClusterStatusResponse) -> String {
 }
 
 /// Describes a member's fault, or else its broken links.
-fn describe_fault(member: &Member, broken: &[(u64, u64)]) -> Option<String> {
+fn describe_fault_or_broken_links(member: &Member, broken: &[(u64, u64)]) -> Option<String> {
     if let Some(fault) = member.withdrawn() {
         return Some(format!("withdrawn: {}", fault.summary()));
     }
@@ -110,7 +110,8 @@ fn member_row(member: &Member, broken: &[(u64, u64)]) -> Row {
         _ if member.leader => BadgeStyle::Delivered.badge("leader"),
         _ => BadgeStyle::Delivered.badge("follower"),
     };
-    let state = describe_fault(member, broken).map_or(state, |fault| BadgeStyle::Dead.badge(fault));
+    let state =
+        describe_fault_or_broken_links(member, broken).map_or(state, |fault| BadgeStyle::Dead.badge(fault));
     Row::new([
         Cell::text(addresses.node),
         Cell::State(state),

@@ -38,7 +38,13 @@ pub(super) async fn rotate(request: &ConsoleRequest, id: &str) -> PageResult {
     form.back = request.object_url("destinations", id);
     if request.is_post() {
         save(request, id, &kind).await.or_else(|rejection| {
-            entered_secrets::redisplay_form(form, &kind, &request.params, &Params::default(), Some(rejection))
+            entered_secrets::redisplay_form_without_secrets(
+                form,
+                &kind,
+                &request.params,
+                &Params::default(),
+                Some(rejection),
+            )
         })
     } else {
         form.into_page(&Params::default(), None)
@@ -64,7 +70,7 @@ async fn save(request: &ConsoleRequest, id: &str, kind: &Kind) -> PageResult {
         request_id: request.params.get_trimmed("request_id"),
         ..Default::default()
     };
-    let response = request.call(api_request).await?;
+    let response = request.call_api(api_request).await?;
     let lead = "All new attempts use the new credential.".to_owned();
     let page = render_new_credential(
         request,

@@ -54,14 +54,14 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
     counted.retain(|group| cause == Cause::Unspecified || group.cause() == cause);
     let total: u64 = counted.iter().map(|group| group.dead).sum();
     let selection = (request.can_write() && !destination.is_empty() && total > 0)
-        .then(|| display::pluralize(total, "dead letter", "dead letters"));
+        .then(|| display::count_with_noun(total, "dead letter", "dead letters"));
     let choices = match selection {
         Some(_) => ReplayChoices::load(request, &destination, None).await?,
         None => ReplayChoices::default(),
     };
     let all = destinations::load_first_page(request).await?.destinations;
     let found = request
-        .call(ListDeadLettersRequest {
+        .call_api(ListDeadLettersRequest {
             destination,
             cause: cause.into(),
             page_token: params.get_trimmed("page"),
@@ -110,7 +110,7 @@ pub(super) async fn count_by_cause(
         page_size: 1000,
         ..Default::default()
     };
-    let mut causes = request.call(api_request).await?.causes;
+    let mut causes = request.call_api(api_request).await?.causes;
     causes.sort_by_key(|group| std::cmp::Reverse(group.dead));
     Ok(causes)
 }
@@ -147,7 +147,7 @@ pub(super) async fn start_job(request: &ConsoleRequest) -> PageResult {
         "discard" => DeadLetterJobKind::Discard,
         _ => return Err(invalid_field_error("action", "must be `replay` or `discard`")),
     };
-    if kind == DeadLetterJobKind::Discard && !is_count_unchanged(request).await? {
+    if kind == DeadLetterJobKind::Discard && !count_matches_displayed_count(request).await? {
         let again = [
             ("destination", form.get("destination")),
             ("cause", form.get("cause")),
@@ -164,14 +164,14 @@ pub(super) async fn start_job(request: &ConsoleRequest) -> PageResult {
         request_id: form.get_trimmed("request_id"),
         ..Default::default()
     };
-    let response = request.call(api_request).await?;
+    let response = request.call_api(api_request).await?;
     jobs::redirect_to_job(request, response.job, &response.token)
 }
 
 /// Returns whether the number of dead letters still matches the number that the visitor saw on the button. A job
 /// processes all dead letters that exist when it starts, so without this check it could discard more than the visitor
 /// intended.
-async fn is_count_unchanged(request: &ConsoleRequest) -> Result<bool, Status> {
+async fn count_matches_displayed_count(request: &ConsoleRequest) -> Result<bool, Status> {
     let cause = request.params.parse_cause()?;
     let counted = count_by_cause(request, request.params.get("destination")).await?;
     let selection = counted

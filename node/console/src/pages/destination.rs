@@ -18,7 +18,9 @@ use crate::request::ConsoleRequest;
 use crate::view::backlog::BacklogNotice;
 use crate::view::chart::{self, BarChart, TimeWindow};
 use crate::view::table::{FilterForm, Table};
-use crate::view::widgets::{BadgeStyle, ExchangeView, HeadlineMetrics, StatusBadge, TimeElement, to_micros};
+use crate::view::widgets::{
+    BadgeStyle, HeadlineMetrics, RequestResponseView, StatusBadge, TimeElement, to_micros,
+};
 use crate::view::{display, rules, type_names};
 
 #[derive(Template)]
@@ -31,7 +33,7 @@ struct DestinationPage<'a> {
     reason: String,
     is_active: bool,
     backlog: BacklogNotice,
-    test: Option<(StatusBadge, ExchangeView)>,
+    test: Option<(StatusBadge, RequestResponseView)>,
     /// The event types that are suggested for a test.
     known_types: Vec<EventType>,
     /// Whether the visitor tested with an event type that has no example.
@@ -81,7 +83,7 @@ pub(super) async fn load_with_kind(
         .destination
         .unwrap_or_default();
     let kind = request
-        .call(GetKindRequest {
+        .call_api(GetKindRequest {
             kind: destination.kind.clone(),
         })
         .await?;
@@ -93,7 +95,7 @@ async fn get_destination(request: &ConsoleRequest, id: &str) -> Result<GetDestin
         destination: id.to_owned(),
         ..Default::default()
     };
-    request.call(api_request).await
+    request.call_api(api_request).await
 }
 
 pub(super) async fn show(request: &ConsoleRequest, id: &str) -> PageResult {
@@ -106,7 +108,7 @@ pub(super) async fn handle_action(request: &ConsoleRequest, id: &str) -> PageRes
     match request.params.get("action") {
         "pause" => {
             let response = request
-                .call(PauseDestinationRequest {
+                .call_api(PauseDestinationRequest {
                     destination,
                     ..Default::default()
                 })
@@ -115,7 +117,7 @@ pub(super) async fn handle_action(request: &ConsoleRequest, id: &str) -> PageRes
         }
         "resume" => {
             let response = request
-                .call(ResumeDestinationRequest {
+                .call_api(ResumeDestinationRequest {
                     destination,
                     ..Default::default()
                 })
@@ -124,9 +126,9 @@ pub(super) async fn handle_action(request: &ConsoleRequest, id: &str) -> PageRes
         }
         "test" => {
             let event_type = request.params.get_trimmed("event_type");
-            let known_types = route::load_known_types(request).await?;
+            let known_types = route::load_known_event_types(request).await?;
             let response = request
-                .call(TestDestinationRequest {
+                .call_api(TestDestinationRequest {
                     example: has_example(&known_types, &event_type),
                     event_type,
                     destination,
@@ -148,13 +150,21 @@ fn has_example(known_types: &[EventType], name: &str) -> bool {
         .any(|known| known.event_type == name && known.has_example)
 }
 
-async fn render(request: &ConsoleRequest, id: &str, test: Option<(StatusBadge, ExchangeView)>) -> PageResult {
+async fn render(
+    request: &ConsoleRequest,
+    id: &str,
+    test: Option<(StatusBadge, RequestResponseView)>,
+) -> PageResult {
     let found = get_destination(request, id).await?;
     let destination = found.destination.unwrap_or_default();
-    let routes = route::load(request, id).await?;
-    let window = TimeWindow::ending_at(jiff::Timestamp::now(), chart::range_minutes(&request.params), 60);
+    let routes = route::load_destination_routes(request, id).await?;
+    let window = TimeWindow::ending_at(
+        jiff::Timestamp::now(),
+        chart::selected_range_minutes(&request.params),
+        60,
+    );
     let stats = request
-        .call(GetStatsRequest {
+        .call_api(GetStatsRequest {
             destination: id.to_owned(),
             ..window.stats_request()
         })
@@ -201,7 +211,7 @@ async fn render(request: &ConsoleRequest, id: &str, test: Option<(StatusBadge, E
         )
     };
     let causes = dead_letters::count_by_cause(request, id).await?;
-    let known_types = route::load_known_types(request).await?;
+    let known_types = route::load_known_event_types(request).await?;
     let tested_type = request.params.get_trimmed("event_type");
     let page = DestinationPage {
         request,
@@ -219,7 +229,7 @@ async fn render(request: &ConsoleRequest, id: &str, test: Option<(StatusBadge, E
         lacks_example: !tested_type.is_empty() && !has_example(&known_types, &tested_type),
         known_types,
         metrics,
-        range: chart::range_filter(&request.params),
+        range: chart::time_range_dropdown(&request.params),
         since: TimeElement::new(window.stats_request().since),
         outcomes: destinations::outcomes_chart(window, &stats.rows),
         latency: window.bar_chart(label, &stats.rows, millis),
@@ -258,7 +268,7 @@ fn settings_rows(destination: &Destination) -> Vec<(String, String)> {
         .collect()
 }
 
-pub(super) fn describe_test_result(test: TestDestinationResponse) -> (StatusBadge, ExchangeView) {
+pub(super) fn describe_test_result(test: TestDestinationResponse) -> (StatusBadge, RequestResponseView) {
     let message = |first: String, headers: &[TestHeader], body: &[u8]| {
         let headers: String = headers
             .iter()
@@ -291,7 +301,7 @@ pub(super) fn describe_test_result(test: TestDestinationResponse) -> (StatusBadg
     }
     (
         state,
-        ExchangeView {
+        RequestResponseView {
             sent: sent.unwrap_or_default(),
             response: response.unwrap_or(test.detail),
             took,

@@ -18,14 +18,14 @@ use crate::{credential_fields, entered_secrets, kind_fields};
 
 pub(super) async fn edit(request: &ConsoleRequest, id: &str) -> PageResult {
     let (current, mut kind) = destination::load_with_kind(request, id).await?;
-    kind_fields::drop_unavailable(&mut kind, &kind_fields::parse_object(&current.settings));
+    kind_fields::drop_unavailable_settings(&mut kind, &kind_fields::parse_object(&current.settings));
     let stored = stored_form_values(&current, &kind);
     let values = if request.is_post() {
         &request.params
     } else {
         &stored
     };
-    let mut form = build_form(request, id, &kind).with_hidden("version", values.get("version"));
+    let mut form = build_form(request, id, &kind).with_hidden_field("version", values.get("version"));
     form.back = request.object_url("destinations", id);
     let rejection = if !request.is_post() {
         None
@@ -63,7 +63,7 @@ fn editable_credential_fields(kind: &Kind) -> Vec<KindField> {
 }
 
 fn build_form(request: &ConsoleRequest, id: &str, kind: &Kind) -> Form {
-    let (mut main, more) = kind_fields::build_main_and_advanced(kind, "settings", &kind.settings);
+    let (mut main, more) = kind_fields::build_main_and_advanced_inputs(kind, "settings", &kind.settings);
     main.push(Field::new("description", "Description", InputControl::Text));
     let transform = "JavaScript that changes what is sent. Enter an expression such as `({id: data.id})`, or a \
                      function `handler(webhook)`.";
@@ -76,7 +76,7 @@ fn build_form(request: &ConsoleRequest, id: &str, kind: &Kind) -> Form {
             .required()
             .with_hint("How long a failed delivery is retried, such as `24h`. The maximum is 7 days."),
     ];
-    if request.offers_transforms() {
+    if request.allows_transforms() {
         delivery.push(Field::new("transform", "Transform", InputControl::TextArea).with_hint(transform));
     }
     let credential = credential_fields::build_inputs(&editable_credential_fields(kind), " (credential)");
@@ -88,7 +88,7 @@ fn build_form(request: &ConsoleRequest, id: &str, kind: &Kind) -> Form {
     form.lead = "If you change a setting that determines where a stored secret is sent, you must re-enter or remove the \
          secret under Credential. Empty credential fields keep their current values."
         .to_owned();
-    if request.offers_transforms() {
+    if request.allows_transforms() {
         form.test_label = "Preview transform";
     }
     form.removal = Some((
@@ -127,7 +127,7 @@ async fn save(request: &ConsoleRequest, current: &Destination, kind: &Kind, stor
     let version = form.parse_number("version")?;
     if form.has("remove") {
         let response = request
-            .call(DeleteDestinationRequest {
+            .call_api(DeleteDestinationRequest {
                 destination,
                 version,
                 ..Default::default()
@@ -139,7 +139,7 @@ async fn save(request: &ConsoleRequest, current: &Destination, kind: &Kind, stor
             &response.token,
         );
     }
-    entered_secrets::check_settings(kind, form, stored)?;
+    entered_secrets::reject_private_key_in_settings(kind, form, stored)?;
     let credential = Value::Object(credential_fields::read_changes(
         &editable_credential_fields(kind),
         form,
@@ -167,7 +167,7 @@ async fn save(request: &ConsoleRequest, current: &Destination, kind: &Kind, stor
         ..Default::default()
     };
     let response = request
-        .call_with_credential(api_request, credential.to_string())
+        .call_api_with_credential(api_request, credential.to_string())
         .await?;
     page_layout::redirect_after_change(
         &request.object_url("destinations", &current.destination),
@@ -182,7 +182,7 @@ async fn preview_transform(request: &ConsoleRequest, id: &str) -> Result<String,
         transform: request.params.get_optional("transform"),
         ..Default::default()
     };
-    let response = request.call(api_request).await?;
+    let response = request.call_api(api_request).await?;
     let result = match response.result {
         Some(result) if result.cancel => {
             format!("The transform would cancel the delivery of {}.", response.event)

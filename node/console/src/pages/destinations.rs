@@ -31,7 +31,7 @@ const PAGE_SIZE: u32 = 1000;
 /// Returns the tenant's first 1,000 destinations. Pages use them for the destination filter and for totals.
 pub(super) async fn load_first_page(request: &ConsoleRequest) -> Result<ListDestinationsResponse, Status> {
     request
-        .call(ListDestinationsRequest {
+        .call_api(ListDestinationsRequest {
             page_size: PAGE_SIZE,
             ..Default::default()
         })
@@ -48,7 +48,7 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
     if params.has("health") {
         api_request.health = vec![HealthStatus::Failing.into(), HealthStatus::Degraded.into()];
     }
-    let mut found = request.call(api_request).await?;
+    let mut found = request.call_api(api_request).await?;
     let query = params.get_trimmed("q").to_lowercase();
     found.destinations.retain(|item| {
         let type_name = type_names::display_name(&item.kind);
@@ -66,7 +66,7 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
         .sort_by_cached_key(|item| StatusBadge::for_destination(item).shape);
     let window = TimeWindow::ending_at(jiff::Timestamp::now(), 60, 20);
     let stats = request
-        .call(GetStatsRequest {
+        .call_api(GetStatsRequest {
             by: StatsGroup::Destination.into(),
             ..window.stats_request()
         })

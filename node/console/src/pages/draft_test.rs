@@ -7,24 +7,28 @@ use tonic::Status;
 use crate::pages::{credential, destination};
 use crate::params::Params;
 use crate::request::ConsoleRequest;
-use crate::view::widgets::{ExchangeView, StatusBadge};
+use crate::view::widgets::{RequestResponseView, StatusBadge};
 use crate::{entered_secrets, kind_fields};
 
 /// The result of a test.
-pub(super) struct DraftTestResult {
+pub(super) struct DraftDestinationTestResult {
     pub(super) state: StatusBadge,
     /// The receiver's error message.
     pub(super) detail: String,
     /// What to do next.
     pub(super) advice: &'static str,
     /// The request and the response, if the destination type uses HTTP.
-    pub(super) exchange: Option<ExchangeView>,
+    pub(super) exchange: Option<RequestResponseView>,
 }
 
 /// Returns the settings and the credential in a form, each as JSON.
 pub(super) fn read_settings_and_credential(kind: &Kind, form: &Params) -> Result<(String, String), Status> {
-    entered_secrets::check_settings(kind, form, &Params::default())?;
-    let settings = Value::Object(kind_fields::read_form("settings", &kind.settings, form)?);
+    entered_secrets::reject_private_key_in_settings(kind, form, &Params::default())?;
+    let settings = Value::Object(kind_fields::form_values_to_json(
+        "settings",
+        &kind.settings,
+        form,
+    )?);
     Ok((
         settings.to_string(),
         credential::credential_from_form(kind, form)?,
@@ -32,11 +36,11 @@ pub(super) fn read_settings_and_credential(kind: &Kind, form: &Params) -> Result
 }
 
 /// Sends a test event. Its payload is the example of its type, if the type has one.
-pub(super) async fn run(
+pub(super) async fn send_test_event(
     request: &ConsoleRequest,
     kind: &Kind,
     known_types: &[EventType],
-) -> Result<DraftTestResult, Status> {
+) -> Result<DraftDestinationTestResult, Status> {
     let form = &request.params;
     let (settings, credential) = read_settings_and_credential(kind, form)?;
     let event_type = form.get_trimmed("event_type");
@@ -51,7 +55,7 @@ pub(super) async fn run(
         event_type,
         ..Default::default()
     };
-    let result = request.call(api_request).await?.result.unwrap_or_default();
+    let result = request.call_api(api_request).await?.result.unwrap_or_default();
     let has_random_secret = kind
         .credential
         .iter()
@@ -64,7 +68,11 @@ pub(super) async fn run(
              secret is generated only when you create the destination. You can test again after that."
         }
         Some(Cause::Auth) => "Check the credential and its permissions. Then test again.",
-        Some(_) if kind.family != "webhooks" && !form.has("event_type") && depends_on_type(kind, form) => {
+        Some(_)
+            if kind.family != "webhooks"
+                && !form.has("event_type")
+                && settings_use_type_placeholder(kind, form) =>
+        {
             "With these settings, where an event goes depends on its type. If the error is about a missing \
              table, topic or queue, enter one of your event types under Test event type, complete step 1 for \
              that type, and test again."
@@ -81,7 +89,7 @@ pub(super) async fn run(
     };
     let is_http = result.request.is_some();
     let (state, exchange) = destination::describe_test_result(result);
-    Ok(DraftTestResult {
+    Ok(DraftDestinationTestResult {
         state,
         detail,
         advice,
@@ -90,7 +98,7 @@ pub(super) async fn run(
 }
 
 /// Whether a setting, as entered or by default, contains the event's type.
-fn depends_on_type(kind: &Kind, form: &Params) -> bool {
+fn settings_use_type_placeholder(kind: &Kind, form: &Params) -> bool {
     kind.settings.iter().any(|field| {
         let path = format!("settings.{}", field.name);
         match form.get(&path) {

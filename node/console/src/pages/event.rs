@@ -33,12 +33,12 @@ struct EventPage<'a> {
 }
 
 pub(super) async fn show(request: &ConsoleRequest, id: &str) -> PageResult {
-    let (event, explained) = load(request, id).await?;
+    let (event, explained) = load_event_and_explanation(request, id).await?;
     let forms = event_replay::build_forms(request, &event, &explained).await?;
     let replay_all = match forms.len() {
         // If a delivery's replay form has options, that delivery must be replayed with its own button, so do not offer
         // to replay all.
-        _ if !forms.iter().flatten().all(ReplayForm::is_plain) => None,
+        _ if !forms.iter().flatten().all(ReplayForm::has_default_options) => None,
         1 => Some("Replay event".to_owned()),
         count => Some(format!("Replay to all {count} destinations")),
     };
@@ -62,7 +62,7 @@ pub(super) async fn show(request: &ConsoleRequest, id: &str) -> PageResult {
 /// Returns a curl command that repeats an attempt's request. If no attempt is given, returns a curl command that
 /// publishes the event's payload.
 pub(super) async fn show_curl_command(request: &ConsoleRequest, id: &str) -> PageResult {
-    let (event, explained) = load(request, id).await?;
+    let (event, explained) = load_event_and_explanation(request, id).await?;
     let command = if request.params.has("attempt") {
         let sent = explained.deliveries.iter().find_map(|delivery| {
             let attempt = delivery
@@ -72,7 +72,7 @@ pub(super) async fn show_curl_command(request: &ConsoleRequest, id: &str) -> Pag
             Some(SentRequest::from_attempt(&event, delivery, attempt))
         });
         let sent = sent.ok_or_else(|| Status::not_found("this event has no attempt with that ID"))?;
-        let head = sent.complete_head().ok_or_else(|| {
+        let head = sent.webhook_head_if_complete().ok_or_else(|| {
             Status::failed_precondition(
                 "the request that this attempt sent was not recorded, or cannot be shown",
             )
@@ -95,9 +95,12 @@ pub(super) async fn show_curl_command(request: &ConsoleRequest, id: &str) -> Pag
     Ok(PageReply::Raw(command.into_response()))
 }
 
-async fn load(request: &ConsoleRequest, id: &str) -> Result<(Event, ExplainEventResponse), Status> {
+async fn load_event_and_explanation(
+    request: &ConsoleRequest,
+    id: &str,
+) -> Result<(Event, ExplainEventResponse), Status> {
     let explained = request
-        .call(ExplainEventRequest {
+        .call_api(ExplainEventRequest {
             event: id.to_owned(),
             ..Default::default()
         })
@@ -106,7 +109,7 @@ async fn load(request: &ConsoleRequest, id: &str) -> Result<(Event, ExplainEvent
         Some(event) if sent_request::visible_payload(event).is_err() => Some(event.clone()),
         Some(_) | None => {
             request
-                .call(GetEventRequest {
+                .call_api(GetEventRequest {
                     event: id.to_owned(),
                     ..Default::default()
                 })
@@ -125,24 +128,28 @@ pub(super) async fn replay(request: &ConsoleRequest, id: &str) -> PageResult {
         retransform: request.params.has("retransform"),
         ..Default::default()
     };
-    let response = request.call(api_request).await?;
-    check_any_started(request, id, &response.results)?;
+    let response = request.call_api(api_request).await?;
+    check_any_delivery_started(request, id, &response.results)?;
     page_layout::redirect_after_change(&request.object_url("events", id), "sent", &response.token)
 }
 
 pub(super) async fn retry_now(request: &ConsoleRequest, id: &str) -> PageResult {
     let response = request
-        .call(RetryDeliveriesRequest {
+        .call_api(RetryDeliveriesRequest {
             deliveries: vec![request.params.get_trimmed("delivery")],
             ..Default::default()
         })
         .await?;
-    check_any_started(request, id, &response.results)?;
+    check_any_delivery_started(request, id, &response.results)?;
     page_layout::redirect_after_change(&request.object_url("events", id), "retried", &response.token)
 }
 
 /// Checks that at least one delivery was started. If none was, returns an error that lists the reasons.
-fn check_any_started(request: &ConsoleRequest, id: &str, results: &[DeliveryResult]) -> Result<(), Status> {
+fn check_any_delivery_started(
+    request: &ConsoleRequest,
+    id: &str,
+    results: &[DeliveryResult],
+) -> Result<(), Status> {
     use pushrail_api::v1::delivery_result::Outcome as Delivery;
     let private = if request.is_portal() {
         "the payload is encrypted, so it cannot be sent again without your private key".to_owned()

@@ -21,7 +21,7 @@ pub(super) struct ReplayForm {
 
 impl ReplayForm {
     /// Whether the form does the same as a replay without options.
-    pub(super) fn is_plain(&self) -> bool {
+    pub(super) fn has_default_options(&self) -> bool {
         !self.choices.refilter && !self.choices.retransform && self.required.is_empty()
     }
 }

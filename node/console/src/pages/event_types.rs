@@ -39,7 +39,7 @@ struct EventTypePage<'a> {
 
 pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
     let query = request.params.get_trimmed("q").to_lowercase();
-    let mut known = route::load_known_types(request).await?;
+    let mut known = route::load_known_event_types(request).await?;
     known.retain(|item| {
         [&item.event_type, &item.description]
             .iter()
@@ -51,7 +51,7 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
         (true, Some(_)) => table.with_empty_message("No event types yet. They appear here once you have events."),
         (true, None) => table
             .with_empty_message("No event types yet. To describe them to your customers, import them from your OpenAPI document:")
-            .with_empty_command("pushrail event-types import openapi.yaml".to_owned()),
+            .with_command_when_empty("pushrail event-types import openapi.yaml".to_owned()),
     };
     ListPage {
         title: "Event types",
@@ -91,10 +91,10 @@ pub(super) async fn show(request: &ConsoleRequest, name: &str) -> PageResult {
         event_type: name.to_owned(),
         consistency: None,
     };
-    let found = match request.call(api_request).await {
+    let found = match request.call_api(api_request).await {
         Ok(found) => found.event_type.unwrap_or_default(),
         Err(error) if error.code() == Code::NotFound => {
-            let mut known = route::load_known_types(request).await?.into_iter();
+            let mut known = route::load_known_event_types(request).await?.into_iter();
             known.find(|item| item.event_type == name).ok_or(error)?
         }
         Err(error) => return Err(error),
@@ -130,7 +130,7 @@ pub(super) async fn show(request: &ConsoleRequest, name: &str) -> PageResult {
 }
 
 /// Redirects the form submission to the selected destination's page, which sends the test event and shows the result.
-pub(super) async fn send_test(request: &ConsoleRequest) -> PageResult {
+pub(super) async fn redirect_to_destination_test(request: &ConsoleRequest) -> PageResult {
     let id = request.params.get("destination").parse::<DestinationId>();
     let id = id.map_err(|_| invalid_field_error("destination", "must be the name of a destination"))?;
     let redirect = Redirect::temporary(&request.object_url("destinations", id.as_str()));

@@ -10,7 +10,7 @@ use crate::view::backlog::BacklogNotice;
 use crate::view::table::{Cell, FilterForm, ListPage, Row, Table};
 use crate::view::widgets::BadgeStyle;
 
-pub(super) async fn list_waiting(request: &ConsoleRequest) -> PageResult {
+pub(super) async fn list_waiting_deliveries(request: &ConsoleRequest) -> PageResult {
     let params = &request.params;
     let api_request = ListDeliveriesRequest {
         destination: params.get_trimmed("destination"),
@@ -19,7 +19,7 @@ pub(super) async fn list_waiting(request: &ConsoleRequest) -> PageResult {
         page_token: params.get_trimmed("page"),
         ..Default::default()
     };
-    let (found, warning) = search::empty_if_rejected(request.call(api_request).await)?;
+    let (found, warning) = search::empty_if_rejected(request.call_api(api_request).await)?;
     if found.deliveries.is_empty()
         && let Some(page) = search::fallback_search_url(request).await?
     {

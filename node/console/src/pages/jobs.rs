@@ -50,7 +50,7 @@ struct JobPage<'a> {
 }
 
 pub(super) async fn jobs_table(request: &ConsoleRequest) -> Result<Table, Status> {
-    let jobs = request.call(ListDeadLetterJobsRequest::default()).await?.jobs;
+    let jobs = request.call_api(ListDeadLetterJobsRequest::default()).await?.jobs;
     let rows = jobs.iter().map(|job| {
         Row::new([
             Cell::time(job.started),
@@ -71,7 +71,7 @@ pub(super) async fn jobs_table(request: &ConsoleRequest) -> Result<Table, Status
 
 pub(super) async fn show(request: &ConsoleRequest, id: &str) -> PageResult {
     let job = request
-        .call(GetDeadLetterJobRequest {
+        .call_api(GetDeadLetterJobRequest {
             job: id.to_owned(),
             ..Default::default()
         })
@@ -99,7 +99,7 @@ pub(super) async fn show(request: &ConsoleRequest, id: &str) -> PageResult {
         refreshes: job.ended.is_none() || counts.pending + counts.retrying > 0,
         outcome: outcome_counts(&job),
         has_failures: counts.failed + counts.retrying > 0,
-        empty_reason: empty_reason(&job),
+        empty_reason: empty_job_reason(&job),
         skipped: backfill::skip_reasons(job.skipped),
         recover: request.list_url("recover", &[("destination", &job.destination)]),
         backfill: request.list_url("backfill", &[("destination", &job.destination)]),
@@ -127,7 +127,7 @@ pub(super) async fn handle_action(request: &ConsoleRequest, id: &str) -> PageRes
     let token = match request.params.get("action") {
         "pause" => {
             request
-                .call(PauseDeadLetterJobRequest {
+                .call_api(PauseDeadLetterJobRequest {
                     job,
                     ..Default::default()
                 })
@@ -136,7 +136,7 @@ pub(super) async fn handle_action(request: &ConsoleRequest, id: &str) -> PageRes
         }
         "resume" => {
             request
-                .call(ResumeDeadLetterJobRequest {
+                .call_api(ResumeDeadLetterJobRequest {
                     job,
                     ..Default::default()
                 })
@@ -145,7 +145,7 @@ pub(super) async fn handle_action(request: &ConsoleRequest, id: &str) -> PageRes
         }
         "cancel" => {
             request
-                .call(CancelDeadLetterJobRequest {
+                .call_api(CancelDeadLetterJobRequest {
                     job,
                     ..Default::default()
                 })
@@ -219,7 +219,7 @@ fn outcome_counts(job: &DeadLetterJob) -> Vec<(&'static str, String)> {
         .collect()
 }
 
-fn empty_reason(job: &DeadLetterJob) -> &'static str {
+fn empty_job_reason(job: &DeadLetterJob) -> &'static str {
     if job.state() != DeadLetterJobState::Done || job.taken > 0 {
         return "";
     }

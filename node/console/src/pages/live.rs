@@ -78,7 +78,7 @@ pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
 
 /// Returns just the list of attempts, without the rest of the page. Responds with status 204 if the browser already has
 /// the current list.
-pub(super) async fn rows_fragment(request: &ConsoleRequest) -> PageResult {
+pub(super) async fn render_attempt_rows_fragment(request: &ConsoleRequest) -> PageResult {
     let found = load_attempts(request).await?;
     Ok(PageReply::Raw(
         if rows_version(&found) == request.params.get("unless") {
@@ -90,7 +90,7 @@ pub(super) async fn rows_fragment(request: &ConsoleRequest) -> PageResult {
 }
 
 /// Returns only the headline statistics.
-pub(super) async fn metrics_fragment(request: &ConsoleRequest) -> PageResult {
+pub(super) async fn render_metrics_fragment(request: &ConsoleRequest) -> PageResult {
     let metrics = load_metrics(request, &destinations::load_first_page(request).await?).await?;
     Ok(PageReply::Raw(Html(metrics.to_string()).into_response()))
 }
@@ -100,7 +100,7 @@ async fn load_metrics(
     all: &ListDestinationsResponse,
 ) -> Result<HeadlineMetrics, Status> {
     let total = request
-        .call(GetStatsRequest::default())
+        .call_api(GetStatsRequest::default())
         .await?
         .total
         .unwrap_or_default();
@@ -171,7 +171,7 @@ async fn load_attempts(request: &ConsoleRequest) -> Result<ListAttemptsResponse,
     if !api_request.event_type.is_empty() && api_request.event_type.parse::<EventType>().is_err() {
         return Ok(ListAttemptsResponse::default());
     }
-    request.call(api_request).await
+    request.call_api(api_request).await
 }
 
 fn rows_version(found: &ListAttemptsResponse) -> String {
@@ -210,7 +210,7 @@ async fn build_rows(request: &ConsoleRequest, found: &ListAttemptsResponse) -> R
             .with_empty_message(
                 "Deliveries appear here when a published event matches a destination's route.",
             )
-            .with_empty_command(events::example_publish_command(request))
+            .with_command_when_empty(events::example_publish_command(request))
     };
     Ok(AttemptRows {
         version: rows_version(found),
@@ -224,7 +224,7 @@ async fn load_event_types(
     request: &ConsoleRequest,
     attempts: &[Attempt],
 ) -> Result<BTreeMap<String, String>, Status> {
-    let newest = request.call(ListEventsRequest::default()).await?.events;
+    let newest = request.call_api(ListEventsRequest::default()).await?.events;
     let mut types: BTreeMap<_, _> = newest
         .into_iter()
         .map(|event| (event.event, event.event_type))
@@ -234,7 +234,7 @@ async fn load_event_types(
             continue;
         }
         match request
-            .call(GetEventRequest {
+            .call_api(GetEventRequest {
                 event: attempt.event.clone(),
                 ..Default::default()
             })

@@ -51,7 +51,7 @@ pub(super) async fn edit(request: &ConsoleRequest) -> PageResult {
     if request.own_tenant().is_some() || !request.can_write() {
         return Err(Status::permission_denied("only an operator can open this page"));
     }
-    let kinds = request.call(ListKindsRequest {}).await?.kinds;
+    let kinds = request.call_api(ListKindsRequest {}).await?.kinds;
     let kinds: Vec<String> = kinds.into_iter().map(|kind| kind.kind).collect();
     let rejection = if request.is_post() {
         match save(request, &kinds).await {
@@ -61,7 +61,7 @@ pub(super) async fn edit(request: &ConsoleRequest) -> PageResult {
     } else {
         None
     };
-    let found = request.call(GetPortalSettingsRequest::default()).await?;
+    let found = request.call_api(GetPortalSettingsRequest::default()).await?;
     let settings = found.settings.unwrap_or_default();
     let stored = stored_form_values(&settings, &kinds);
     let values = if request.is_post() {
@@ -90,8 +90,8 @@ pub(super) async fn edit(request: &ConsoleRequest) -> PageResult {
         themes: themes.collect(),
         kinds: kinds.collect(),
         name: &settings.name,
-        logo: logo::href(&settings),
-        accent: accent::href(&settings.accent),
+        logo: logo::logo_url(&settings),
+        accent: accent::style_sheet_url(&settings.accent),
     };
     Ok(PageReply::Page {
         title: "Portal".to_owned(),
@@ -151,7 +151,7 @@ async fn save(request: &ConsoleRequest, kinds: &[String]) -> Result<String, Stat
         transforms: Some(form.has("transforms")),
         request_id: String::new(),
     };
-    Ok(request.call(api_request).await?.token)
+    Ok(request.call_api(api_request).await?.token)
 }
 
 fn describe_rejection(rejection: &Status) -> String {

@@ -92,7 +92,7 @@ async fn render(request: &ConsoleRequest, destination: &Destination) -> PageResu
     let is_paused = destination.state() == DestinationState::Paused;
     let is_disabled = destination.state() == DestinationState::Disabled;
     let total = counts.scheduled + counts.dead;
-    let events = display::pluralize(total, "event", "events");
+    let events = display::count_with_noun(total, "event", "events");
     let action = match (total, is_paused, is_disabled) {
         (0, _, true) => Some("Enable the destination".to_owned()),
         (0, _, false) => None,
@@ -141,7 +141,7 @@ pub(super) async fn start(request: &ConsoleRequest) -> PageResult {
         request_id: form.get_trimmed("request_id"),
         ..Default::default()
     };
-    let response = request.call(api_request).await?;
+    let response = request.call_api(api_request).await?;
     jobs::redirect_to_job(request, response.job, &response.token)
 }
 
@@ -156,14 +156,14 @@ async fn start_as_two_jobs(request: &ConsoleRequest) -> PageResult {
             request_id: request_id.clone(),
             ..Default::default()
         };
-        request.call(api_request).await?;
+        request.call_api(api_request).await?;
     }
     let retry = RetryAllDeliveriesRequest {
         destination: destination.clone(),
         request_id: format!("{request_id}-retry"),
         ..Default::default()
     };
-    request.call(retry).await?;
+    request.call_api(retry).await?;
     let replay = StartDeadLetterJobRequest {
         kind: DeadLetterJobKind::Replay.into(),
         destination,
@@ -171,7 +171,7 @@ async fn start_as_two_jobs(request: &ConsoleRequest) -> PageResult {
         request_id,
         ..Default::default()
     };
-    let token = request.call(replay).await?.token;
+    let token = request.call_api(replay).await?.token;
     page_layout::redirect_after_change(&request.list_url("replay", &[]), "recovering", &token)
 }
 
@@ -182,6 +182,6 @@ pub(super) async fn retry_all(request: &ConsoleRequest) -> PageResult {
         request_id: request.params.get_trimmed("request_id"),
         ..Default::default()
     };
-    let response = request.call(api_request).await?;
+    let response = request.call_api(api_request).await?;
     jobs::redirect_to_job(request, response.job, &response.token)
 }

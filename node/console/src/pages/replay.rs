@@ -42,7 +42,7 @@ struct ReplayPage<'a> {
 
 pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
     let params = &request.params;
-    let length = chart::range_minutes(params) * 60_000_000;
+    let length = chart::selected_range_minutes(params) * 60_000_000;
     let now = jiff::Timestamp::now().as_microsecond();
     let until_micros = match params.parse_number::<i64>("end")? {
         0 => now,
@@ -65,7 +65,7 @@ pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
     waiting.retain(|item| item.counts.is_some_and(|counts| counts.scheduled > 0));
     let page = ReplayPage {
         request,
-        filters: chart::range_filter(params).with_destination_select(&all),
+        filters: chart::time_range_dropdown(params).with_destination_select(&all),
         since_micros: until_micros - length,
         until_micros,
         earlier: ending(until_micros - length),
@@ -91,7 +91,7 @@ pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
 }
 
 /// Returns one page of the histogram's counts as JSON.
-pub(super) async fn counts_json(request: &ConsoleRequest) -> PageResult {
+pub(super) async fn serve_histogram_counts(request: &ConsoleRequest) -> PageResult {
     let params = &request.params;
     let api_request = CountReplayRequest {
         destination: params.get_trimmed("destination"),
@@ -104,7 +104,7 @@ pub(super) async fn counts_json(request: &ConsoleRequest) -> PageResult {
         page_token: params.get_trimmed("page"),
         ..Default::default()
     };
-    let response = request.call(api_request).await?;
+    let response = request.call_api(api_request).await?;
     let edges: Vec<u64> = response
         .parts
         .iter()
@@ -133,6 +133,6 @@ pub(super) async fn start(request: &ConsoleRequest) -> PageResult {
         request_id: form.get_trimmed("request_id"),
         ..Default::default()
     };
-    let response = request.call(api_request).await?;
+    let response = request.call_api(api_request).await?;
     jobs::redirect_to_job(request, response.job, &response.token)
 }

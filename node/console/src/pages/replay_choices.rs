@@ -64,7 +64,7 @@ async fn may_have_failed_filters(request: &ConsoleRequest, destination: &str) ->
         page_size: 1000,
         ..Default::default()
     };
-    let routes = request.call(api_request).await?.routes;
+    let routes = request.call_api(api_request).await?.routes;
     Ok(routes.iter().any(|route| !route.filter.is_empty()))
 }
 
@@ -94,7 +94,7 @@ impl TransformChanges {
                 page_token,
                 ..Default::default()
             };
-            let page = request.call(api_request).await?;
+            let page = request.call_api(api_request).await?;
             for change in page.changes {
                 let had_transform = change.fields.iter().any(|field| {
                     field.field == "transform" && field.before.as_ref().is_some_and(|item| !item.is_empty())

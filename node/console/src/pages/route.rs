@@ -22,7 +22,10 @@ const PATTERNS: &str = "patterns";
 const PATTERNS_SHOWN_MAX: usize = 6;
 
 /// Returns all routes to a destination.
-pub(super) async fn load(request: &ConsoleRequest, destination: &str) -> Result<Vec<Route>, Status> {
+pub(super) async fn load_destination_routes(
+    request: &ConsoleRequest,
+    destination: &str,
+) -> Result<Vec<Route>, Status> {
     let mut routes = Vec::new();
     let mut page_token = String::new();
     loop {
@@ -32,7 +35,7 @@ pub(super) async fn load(request: &ConsoleRequest, destination: &str) -> Result<
             page_token,
             ..Default::default()
         };
-        let page = request.call(api_request).await?;
+        let page = request.call_api(api_request).await?;
         routes.extend(page.routes);
         page_token = page.next_page_token;
         if page_token.is_empty() {
@@ -107,7 +110,7 @@ pub(super) async fn add(request: &ConsoleRequest, id: &str) -> PageResult {
 
 pub(super) async fn edit(request: &ConsoleRequest, id: &str) -> PageResult {
     let route = request
-        .call(GetRouteRequest {
+        .call_api(GetRouteRequest {
             route: id.to_owned(),
             ..Default::default()
         })
@@ -125,11 +128,14 @@ pub(super) async fn edit(request: &ConsoleRequest, id: &str) -> PageResult {
 /// Returns the form field that selects a route's patterns from the tenant's known event types. Read the submitted
 /// patterns with [`type_picker::patterns_to_save`].
 pub(super) async fn event_types_field(request: &ConsoleRequest, name: &str) -> Result<Field, Status> {
-    Ok(type_picker::build_field(name, load_known_types(request).await?))
+    Ok(type_picker::build_field(
+        name,
+        load_known_event_types(request).await?,
+    ))
 }
 
 /// Returns the event types of the catalogue and of the tenant's recent events, without schemas and examples.
-pub(super) async fn load_known_types(
+pub(super) async fn load_known_event_types(
     request: &ConsoleRequest,
 ) -> Result<Vec<pushrail_api::v1::EventType>, Status> {
     let mut known = Vec::new();
@@ -141,7 +147,7 @@ pub(super) async fn load_known_types(
             page_token,
             ..Default::default()
         };
-        let page = request.call(api_request).await?;
+        let page = request.call_api(api_request).await?;
         known.extend(page.event_types);
         page_token = page.next_page_token;
         if page_token.is_empty() {
@@ -167,7 +173,7 @@ async fn handle_form(request: &ConsoleRequest, form: Form, route: &Route) -> Pag
         "A JavaScript condition, such as `data.total > 100`. An event is sent only if the condition is true.",
     );
     let mut fields = vec![event_types_field(request, PATTERNS).await?];
-    fields.extend(request.offers_filters().then_some(filter));
+    fields.extend(request.allows_filters().then_some(filter));
     if supports_pattern_lists(request) && !route.route.is_empty() {
         let hint = "While the route is off, it sends no new events. Events that are published in that time are not sent \
              when you switch it back on.";
@@ -175,7 +181,7 @@ async fn handle_form(request: &ConsoleRequest, form: Form, route: &Route) -> Pag
     }
     let mut form = form
         .with_section("", fields)
-        .with_hidden("version", values.get("version"));
+        .with_hidden_field("version", values.get("version"));
     form.back = request.object_url("destinations", &route.destination);
     form.test_label = "Test on recent events";
     let rejection = if !request.is_post() {
@@ -186,7 +192,7 @@ async fn handle_form(request: &ConsoleRequest, form: Form, route: &Route) -> Pag
             .map(|result| form.test_result = result)
             .err()
     } else {
-        match save(request, route).await {
+        match save_or_delete_route(request, route).await {
             Ok((action, token)) => return page_layout::redirect_after_change(&form.back, action, &token),
             Err(rejection) => Some(rejection),
         }
@@ -210,7 +216,7 @@ async fn test_route(request: &ConsoleRequest, current: &Route) -> Result<String,
         filter: request.params.get_optional("filter"),
         ..Default::default()
     };
-    let result = request.call(api_request).await?;
+    let result = request.call_api(api_request).await?;
     let mut lines = vec![summarize_recent_events(&result.recent.unwrap_or_default())];
     lines.extend(
         result
@@ -222,7 +228,10 @@ async fn test_route(request: &ConsoleRequest, current: &Route) -> Result<String,
 }
 
 /// Creates, updates or deletes the route. Returns the confirmation to show and the change's consistency token.
-async fn save(request: &ConsoleRequest, current: &Route) -> Result<(&'static str, String), Status> {
+async fn save_or_delete_route(
+    request: &ConsoleRequest,
+    current: &Route,
+) -> Result<(&'static str, String), Status> {
     let form = &request.params;
     let filter = form.get_trimmed("filter");
     let request_id = form.get_trimmed("request_id");
@@ -234,7 +243,7 @@ async fn save(request: &ConsoleRequest, current: &Route) -> Result<(&'static str
             version,
             ..Default::default()
         };
-        return Ok(("removed", request.call(api_request).await?.token));
+        return Ok(("removed", request.call_api(api_request).await?.token));
     }
     let patterns = submitted_patterns(request, current)?;
     if patterns.len() > 1 && !supports_pattern_lists(request) {
@@ -251,7 +260,7 @@ async fn save(request: &ConsoleRequest, current: &Route) -> Result<(&'static str
             request_id,
             ..Default::default()
         };
-        request.call(api_request).await?.token
+        request.call_api(api_request).await?.token
     } else {
         let api_request = UpdateRouteRequest {
             route,
@@ -262,7 +271,7 @@ async fn save(request: &ConsoleRequest, current: &Route) -> Result<(&'static str
             request_id,
             ..Default::default()
         };
-        request.call(api_request).await?.token
+        request.call_api(api_request).await?.token
     };
     Ok(("saved", token))
 }
@@ -271,7 +280,7 @@ async fn save(request: &ConsoleRequest, current: &Route) -> Result<(&'static str
 pub(super) fn summarize_recent_events(recent: &RecentEvents) -> String {
     let mut lines = vec![format!(
         "Checked {}: {} would be sent.",
-        display::pluralize(recent.events.into(), "recent event", "recent events"),
+        display::count_with_noun(recent.events.into(), "recent event", "recent events"),
         recent.matched
     )];
     if recent.failed > 0 {

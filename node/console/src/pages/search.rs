@@ -94,7 +94,7 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
         ),
         Some(_) | None => table
             .with_empty_message("Events appear here once they are published.")
-            .with_empty_command(events::example_publish_command(request)),
+            .with_command_when_empty(events::example_publish_command(request)),
     };
     let select = |name: &'static str, label: &'static str, options: [(&'static str, &'static str); 5]| {
         let options = options.map(|(value, text)| (value, text, value == params.get(name)));
@@ -123,7 +123,7 @@ pub(super) async fn find_event_url(request: &ConsoleRequest) -> Result<Option<St
         event: id.to_string(),
         ..Default::default()
     };
-    match request.call_for_tenant("", api_request).await {
+    match request.call_api_for_tenant("", api_request).await {
         Ok(found) => {
             // The portal's responses omit the tenant.
             let event = found.event.unwrap_or_default();
@@ -152,7 +152,7 @@ pub(super) async fn fallback_search_url(request: &ConsoleRequest) -> Result<Opti
             page_size: 1,
             ..Default::default()
         };
-        let found = request.call(api_request).await?;
+        let found = request.call_api(api_request).await?;
         let is_its_type = found.events.first().map(|event| event.event_type == query);
         if is_its_type.unwrap_or(found.indexed_queries.is_empty()) {
             return Ok(None);
@@ -180,7 +180,7 @@ pub(super) fn empty_if_rejected<T: Default>(result: Result<T, Status>) -> Result
 async fn search(request: &ConsoleRequest, params: &mut Params) -> Result<ListEventsResponse, Status> {
     let api_request = build_request(params)?;
     let started_at = Instant::now();
-    let mut found = request.call(api_request.clone()).await?;
+    let mut found = request.call_api(api_request.clone()).await?;
     let remaining = |found: &ListEventsResponse| {
         PAGE_SIZE.saturating_sub(found.events.len().try_into().unwrap_or(PAGE_SIZE))
     };
@@ -190,7 +190,7 @@ async fn search(request: &ConsoleRequest, params: &mut Params) -> Result<ListEve
             page_token: found.next_page_token.clone(),
             ..api_request.clone()
         };
-        let next = request.call(next).await?;
+        let next = request.call_api(next).await?;
         found.events.extend(next.events);
         (found.next_page_token, found.searched_to) = (next.next_page_token, next.searched_to);
     }
@@ -204,7 +204,7 @@ async fn search(request: &ConsoleRequest, params: &mut Params) -> Result<ListEve
             query: query.clone(),
             ..api_request.clone()
         };
-        found.events.extend(request.call(indexed).await?.events);
+        found.events.extend(request.call_api(indexed).await?.events);
     }
     found.events.sort_by(|first, other| other.event.cmp(&first.event));
     found.events.dedup_by(|first, other| first.event == other.event);

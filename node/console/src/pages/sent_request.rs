@@ -54,7 +54,7 @@ impl<'a> SentRequest<'a> {
 
     /// Returns the method, URL and headers of a webhook's request, if all of them are known. Returns `None` for other
     /// destination types. Their request body is not the payload itself, so their requests cannot be reproduced.
-    pub(super) fn complete_head(&self) -> Option<&'a RequestHead> {
+    pub(super) fn webhook_head_if_complete(&self) -> Option<&'a RequestHead> {
         self.head
             .filter(|head| !head.method.is_empty() && head.gap() == Gap::Unspecified)
     }

@@ -49,21 +49,21 @@ pub(super) async fn load_steps(
         event_type: form.get_trimmed("event_type"),
         ..blank.clone()
     };
-    Ok(match request.call(filled).await {
+    Ok(match request.call_api(filled).await {
         Ok(response) => SetupSteps {
             steps: response.steps,
             has_example: !response.warnings.is_empty(),
         },
         // The form has a value that is too long, or an invalid event type. Show the steps with example values instead.
         Err(_) => SetupSteps {
-            steps: request.call(blank).await?.steps,
+            steps: request.call_api(blank).await?.steps,
             has_example: true,
         },
     })
 }
 
 /// Responds with only the HTML of the steps. `setup.js` requests this fragment while the visitor types.
-pub(super) async fn steps_fragment(request: &ConsoleRequest, kind: &str) -> PageResult {
+pub(super) async fn render_steps_fragment(request: &ConsoleRequest, kind: &str) -> PageResult {
     let steps = load_steps(request, kind, &request.params).await?;
     Ok(PageReply::Raw(Html(steps.to_string()).into_response()))
 }

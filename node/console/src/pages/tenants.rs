@@ -21,7 +21,7 @@ pub(super) async fn redirect_home(request: &ConsoleRequest) -> PageResult {
     let mut tenant = request.own_tenant().unwrap_or(&request.tenant).to_owned();
     if tenant.is_empty() {
         let first = request
-            .call(ListTenantsRequest {
+            .call_api(ListTenantsRequest {
                 page_size: 2,
                 ..Default::default()
             })
@@ -44,7 +44,7 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
     }
     let labels = label.map(|(name, text)| (name.trim().to_owned(), text.trim().to_owned()));
     let found = request
-        .call(ListTenantsRequest {
+        .call_api(ListTenantsRequest {
             labels: labels.into_iter().collect(),
             page_size: 200,
             page_token: request.params.get_trimmed("page"),
@@ -59,7 +59,7 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
             .with_empty_message(
                 "No tenants yet. A tenant represents one of your customers. To create one, run:",
             )
-            .with_empty_command("pushrail tenants create acme".to_owned()),
+            .with_command_when_empty("pushrail tenants create acme".to_owned()),
     };
     ListPage {
         title: "Tenants",
@@ -104,7 +104,7 @@ async fn find_url_by_id(request: &ConsoleRequest) -> Result<Option<String>, Stat
         page_size: 1,
         ..Default::default()
     };
-    match request.call_for_tenant(&tenant, probe).await {
+    match request.call_api_for_tenant(&tenant, probe).await {
         Ok(_) => Ok(Some(tenant_base_path(&tenant))),
         Err(error) if matches!(error.code(), Code::NotFound | Code::InvalidArgument) => Ok(None),
         Err(error) => Err(error),

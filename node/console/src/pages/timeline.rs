@@ -10,7 +10,7 @@ use pushrail_api::v1::{
 use crate::pages::event_replay::ReplayForm;
 use crate::pages::sent_request::{self, SentRequest};
 use crate::view::display;
-use crate::view::widgets::{BadgeStyle, ExchangeView, StatusBadge, TimeElement, to_micros};
+use crate::view::widgets::{BadgeStyle, RequestResponseView, StatusBadge, TimeElement, to_micros};
 
 /// The maximum number of payload bytes that are shown with each attempt.
 const BODY_BYTES_MAX: usize = 2048;
@@ -28,7 +28,7 @@ pub(super) struct TimelineEntry {
     /// One line for each route whose pattern does not match the event's type.
     pub(super) other_routes: Vec<String>,
     pub(super) attempt: String,
-    pub(super) exchange: Option<ExchangeView>,
+    pub(super) exchange: Option<RequestResponseView>,
     pub(super) is_expanded: bool,
     pub(super) has_curl: bool,
     /// The ID of the delivery, if this entry offers to retry it immediately. Otherwise empty.
@@ -110,7 +110,7 @@ fn routing_entry(event: &Event, explanation: &ExplainEventResponse) -> TimelineE
         0 => "Not routed: no route matched".to_owned(),
         count => format!(
             "Routed to {}",
-            display::pluralize(count as u64, "destination", "destinations")
+            display::count_with_noun(count as u64, "destination", "destinations")
         ),
     };
     let mut stop = TimelineEntry {
@@ -207,8 +207,8 @@ fn attempt_entry(event: &Event, delivery: &ExplainedDelivery, attempt: &Attempt)
         .is_some_and(|failure| matches!(failure.cause(), Cause::Script | Cause::Expired));
     TimelineEntry {
         attempt: attempt.attempt.clone(),
-        has_curl: !is_unsent && sent.complete_head().is_some() && sent.body.is_ok(),
-        exchange: Some(ExchangeView {
+        has_curl: !is_unsent && sent.webhook_head_if_complete().is_some() && sent.body.is_ok(),
+        exchange: Some(RequestResponseView {
             sent: if is_unsent {
                 "Nothing was sent.".to_owned()
             } else {
@@ -292,7 +292,7 @@ fn next_step_entry(explained: &ExplainedDelivery) -> Option<TimelineEntry> {
         Step::Dead(dead) => TimelineEntry::new(
             dead.at,
             badge(BadgeStyle::Dead, "dead letter"),
-            display::describe_death(dead.reason()),
+            display::describe_dead_letter_reason(dead.reason()),
         ),
         Step::Expired(end) => TimelineEntry::new(
             end.at,

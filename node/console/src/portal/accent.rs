@@ -21,7 +21,7 @@ const CONTRAST_MIN: f64 = 4.5;
 
 /// Returns the URL of the style sheet for the accent color in the portal's settings. Returns `None` if the default
 /// colors apply.
-pub(crate) fn href(accent: &str) -> Option<String> {
+pub(crate) fn style_sheet_url(accent: &str) -> Option<String> {
     let digits = accent.strip_prefix('#')?;
     Some(format!("/console/accents/{digits}.css"))
 }
@@ -32,7 +32,7 @@ pub(crate) async fn serve_style_sheet(Path(name): Path<String>) -> Response {
         return StatusCode::NOT_FOUND.into_response();
     };
     let (light, dark) = accent.link_colors();
-    let label = accent.label_color();
+    let label = accent.button_text_color();
     let css = format!(
         ".branded {{ --accent: light-dark({light}, {dark}); --fill: {accent}; --on-fill: {label}; }}\n"
     );
@@ -71,7 +71,7 @@ impl Color {
 
     /// Returns the text color for a button of this color: white if it has enough contrast, otherwise black. Black is
     /// readable wherever white is not.
-    fn label_color(self) -> Self {
+    fn button_text_color(self) -> Self {
         if self.contrast_ratio(WHITE) >= CONTRAST_MIN {
             WHITE
         } else {
@@ -134,7 +134,10 @@ mod tests {
 
             let (light, dark) = accent.link_colors();
 
-            assert!(accent.contrast_ratio(accent.label_color()) >= 4.5, "{accent}");
+            assert!(
+                accent.contrast_ratio(accent.button_text_color()) >= 4.5,
+                "{accent}"
+            );
             for (pale, deep) in backgrounds {
                 assert!(
                     light.contrast_ratio(pale.mix(light, 8)) >= 4.5,
@@ -152,7 +155,7 @@ mod tests {
     fn readable_accent_is_unchanged() {
         let green = Color::parse("0a6b49").unwrap();
 
-        assert_eq!((green.link_colors().0, green.label_color()), (green, WHITE));
+        assert_eq!((green.link_colors().0, green.button_text_color()), (green, WHITE));
         assert_eq!(Color::parse("+a6b49"), None);
     }
 }

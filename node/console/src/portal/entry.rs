@@ -33,7 +33,7 @@ struct SessionEndedPage<'a> {
 }
 
 /// Exchanges a portal link for a session, and redirects so that the link does not stay in the address bar.
-pub(crate) fn open_link(request: &mut ConsoleRequest) -> PageResult {
+pub(crate) fn redeem_portal_link(request: &mut ConsoleRequest) -> PageResult {
     let token = request.params.get_trimmed("link");
     let backend = &request.console.backend;
     let Some(opened) = backend.open_link(&token, request.params.has("tab"), &request.parts)? else {
@@ -51,11 +51,11 @@ pub(crate) fn open_link(request: &mut ConsoleRequest) -> PageResult {
         start_page_url(&base, &opened.link)
     };
     request.ancestors.clone_from(&opened.origins);
-    session::start_portal(request, &opened, &base, &next)
+    session::set_portal_cookie_and_redirect(request, &opened, &base, &next)
 }
 
 /// Continues to the link's start page if the browser has stored the session's cookie, and otherwise offers a new tab.
-pub(crate) fn confirm_cookie(request: &mut ConsoleRequest) -> PageResult {
+pub(crate) fn continue_if_cookie_stored(request: &mut ConsoleRequest) -> PageResult {
     let token = request.params.get_trimmed("link");
     let Some(opened) = request.console.backend.open_link(&token, false, &request.parts)? else {
         return show_session_ended(request, &[token]);
@@ -73,11 +73,11 @@ pub(crate) fn confirm_cookie(request: &mut ConsoleRequest) -> PageResult {
 
 /// Reports that the session has ended. `tokens` are the link or the cookies that the visitor presented.
 pub(crate) fn show_session_ended(request: &mut ConsoleRequest, tokens: &[String]) -> PageResult {
-    show_ended_with_sign_in(request, tokens, "")
+    show_session_ended_with_link(request, tokens, "")
 }
 
 /// Like [`show_session_ended`], but with a link for staff to the URL `sign_in`, unless that is empty.
-pub(crate) fn show_ended_with_sign_in(
+pub(crate) fn show_session_ended_with_link(
     request: &mut ConsoleRequest,
     tokens: &[String],
     sign_in: &str,
@@ -122,9 +122,9 @@ pub(crate) fn show_ended_with_sign_in(
         html: page.to_string(),
         status: StatusCode::UNAUTHORIZED,
     };
-    let mut response = page_layout::respond(request, Ok(page));
+    let mut response = page_layout::respond_with_layout(request, Ok(page));
     redirect_to_return_url(request, &mut response);
-    session::clear_cookie_if_keyless(request, &mut response);
+    session::clear_cookie_if_auth_disabled(request, &mut response);
     Ok(PageReply::Raw(response))
 }
 

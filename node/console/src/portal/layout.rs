@@ -69,7 +69,7 @@ pub(crate) async fn load_account_name(request: &ConsoleRequest) -> String {
         return String::new();
     }
     // A page is still useful without the name, so an error is ignored.
-    let found = request.call(GetTenantRequest::default()).await.ok();
+    let found = request.call_api(GetTenantRequest::default()).await.ok();
     let tenant = found.and_then(|found| found.tenant);
     tenant.map(|tenant| tenant.display_name).unwrap_or_default()
 }
@@ -103,8 +103,8 @@ pub(crate) fn render(
             Theme::Dark => "dark",
             Theme::System | Theme::Unspecified => "system",
         },
-        accent: accent::href(&settings.accent),
-        logo: logo::href(settings),
+        accent: accent::style_sheet_url(&settings.accent),
+        logo: logo::logo_url(settings),
         tabs: TABS.iter().map(nav_entry).collect(),
         group: group.into_iter().flatten().map(nav_entry).collect(),
         title,

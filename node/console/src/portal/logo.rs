@@ -17,7 +17,7 @@ const POLICY: &str =
     "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'";
 
 /// Returns the logo's URL, which changes with the image. `None` means that there is no logo.
-pub(crate) fn href(settings: &PortalSettings) -> Option<String> {
+pub(crate) fn logo_url(settings: &PortalSettings) -> Option<String> {
     Some(format!("/console/logo?{}", settings.logo.as_ref()?.digest))
 }
 

@@ -47,7 +47,8 @@ const DETAIL_PHRASES: [(&str, &str); 5] = [
 pub(crate) fn rewrite_response(console_request: &ConsoleRequest, request: &[u8], response: &mut dyn Any) {
     let rewriter = PortalRewriter(console_request);
     if let Some(list) = response.downcast_mut::<v1::ListKindsResponse>() {
-        list.kinds.retain(|kind| console_request.offers_kind(&kind.kind));
+        list.kinds
+            .retain(|kind| console_request.allows_destination_kind(&kind.kind));
         list.kinds.iter_mut().for_each(|kind| rewriter.rewrite_kind(kind));
     } else if let Some(found) = response.downcast_mut::<v1::GetKindResponse>() {
         found.kind.iter_mut().for_each(|kind| rewriter.rewrite_kind(kind));
@@ -59,16 +60,16 @@ pub(crate) fn rewrite_response(console_request: &ConsoleRequest, request: &[u8],
         // The issuer's address must stay as it is too. Some policies contain it without its scheme.
         let issuer = setup.issuer.split_once("://").map(|(_, address)| address);
         for step in &mut setup.steps {
-            rewrite_except(issuer, &mut step.text, |text| rewriter.rewrite_text(text));
+            rewrite_except_substring(issuer, &mut step.text, |text| rewriter.rewrite_text(text));
             if !is_entered {
-                rewrite_except(issuer, &mut step.text, |text| rewriter.rewrite_example(text));
-                rewrite_except(issuer, &mut step.code, |text| rewriter.rewrite_example(text));
+                rewrite_except_substring(issuer, &mut step.text, |text| rewriter.rewrite_example(text));
+                rewrite_except_substring(issuer, &mut step.code, |text| rewriter.rewrite_example(text));
             }
         }
     } else if let Some(explanation) = response.downcast_mut::<v1::ExplainEventResponse>() {
         rewriter.rewrite_explanation(explanation);
     } else if let Some(found) = response.downcast_mut::<v1::GetEventResponse>() {
-        found.event.iter_mut().for_each(anonymize);
+        found.event.iter_mut().for_each(clear_event_tenant_and_node);
     } else if let Some(list) = response.downcast_mut::<v1::ListAttemptsResponse>() {
         list.attempts
             .iter_mut()
@@ -89,7 +90,7 @@ pub(crate) fn rewrite_response(console_request: &ConsoleRequest, request: &[u8],
     } else if let Some(list) = response.downcast_mut::<v1::ListDeadLettersResponse>() {
         list.dead_letters
             .iter_mut()
-            .for_each(|item| rewrite_detail(&mut item.detail));
+            .for_each(|item| rewrite_failure_detail(&mut item.detail));
     } else if let Some(test) = response.downcast_mut::<v1::TestDestinationResponse>() {
         rewriter.rewrite_test_result(test);
     } else if let Some(draft) = response.downcast_mut::<v1::TestDraftResponse>() {
@@ -150,7 +151,7 @@ pub(crate) fn rewrite_error(request: &ConsoleRequest, error: &Status) -> Status 
 }
 
 /// Rewrites the parts of `text` around each occurrence of `kept`.
-fn rewrite_except(kept: Option<&str>, text: &mut String, rewrite: impl Fn(&mut String)) {
+fn rewrite_except_substring(kept: Option<&str>, text: &mut String, rewrite: impl Fn(&mut String)) {
     let Some(kept) = kept else {
         return rewrite(text);
     };
@@ -160,7 +161,7 @@ fn rewrite_except(kept: Option<&str>, text: &mut String, rewrite: impl Fn(&mut S
 }
 
 /// Removes an event's tenant and the node that received it.
-fn anonymize(event: &mut v1::Event) {
+fn clear_event_tenant_and_node(event: &mut v1::Event) {
     event.door_node = 0;
     event.tenant.clear();
 }
@@ -193,7 +194,7 @@ fn rewrite_changed_field(field: &mut v1::FieldChange, is_job: bool) -> bool {
 }
 
 /// Rewrites the detail of a failure for the portal. Any quoted response from the receiver is left unchanged.
-fn rewrite_detail(text: &mut String) {
+fn rewrite_failure_detail(text: &mut String) {
     for (phrase, replacement) in DETAIL_PHRASES {
         *text = text.replace(phrase, replacement);
     }
@@ -201,7 +202,7 @@ fn rewrite_detail(text: &mut String) {
 
 /// Replaces Pushrail's name and the phrases that are meant for operators. Text in backticks or double quotes is kept,
 /// because it is a name or a value that the customer may have entered.
-fn reword(text: &str, product: &str) -> String {
+fn replace_operator_wording(text: &str, product: &str) -> String {
     let mut reworded = String::new();
     let mut open_quote = None;
     for part in text.split_inclusive(['`', '"']) {
@@ -227,7 +228,7 @@ impl PortalRewriter<'_> {
             let end = advice.rfind([';', '.', ':']).unwrap_or(advice.len());
             text.truncate(end);
         }
-        *text = reword(text, self.0.product_name());
+        *text = replace_operator_wording(text, self.0.product_name());
     }
 
     /// Replaces "pushrail" with the product's name in an example user name or path. The product's name is simplified so
@@ -276,7 +277,7 @@ impl PortalRewriter<'_> {
     fn rewrite_fields(&self, fields: &mut [v1::KindField]) {
         for field in fields {
             self.rewrite_text(&mut field.description);
-            field.example = kind_fields::example(field);
+            field.example = kind_fields::example_value(field);
             self.rewrite_example(&mut field.example);
             // Hide a default that contains "pushrail". It cannot be reworded, because the receiver gets that exact
             // value.
@@ -295,14 +296,14 @@ impl PortalRewriter<'_> {
 
     fn rewrite_attempt(&self, attempt: &mut v1::Attempt) {
         attempt.node = 0;
-        rewrite_detail(&mut attempt.detail);
+        rewrite_failure_detail(&mut attempt.detail);
         if let Some(failure) = &mut attempt.failure {
             self.rewrite_text(&mut failure.why);
         }
     }
 
     fn rewrite_explanation(&self, explanation: &mut v1::ExplainEventResponse) {
-        explanation.event.iter_mut().for_each(anonymize);
+        explanation.event.iter_mut().for_each(clear_event_tenant_and_node);
         for delivery in &mut explanation.deliveries {
             delivery
                 .attempts
@@ -323,7 +324,7 @@ impl PortalRewriter<'_> {
 
     fn rewrite_test_result(&self, test: &mut v1::TestDestinationResponse) {
         test.node = 0;
-        rewrite_detail(&mut test.detail);
+        rewrite_failure_detail(&mut test.detail);
         if let Some(failure) = &mut test.failure {
             self.rewrite_text(&mut failure.why);
         }
@@ -388,7 +389,7 @@ mod tests {
         let message = r#"Pushrail rejects `Pushrail` and "the tenant's `a`" for the tenant"#;
 
         assert_eq!(
-            reword(message, "Acme"),
+            replace_operator_wording(message, "Acme"),
             r#"Acme rejects `Pushrail` and "the tenant's `a`" for your account"#
         );
     }
@@ -398,7 +399,7 @@ mod tests {
         let original = "the tenant_id column is missing on this node; user Pushrail cannot add it";
         let mut text = original.to_owned();
 
-        rewrite_detail(&mut text);
+        rewrite_failure_detail(&mut text);
 
         assert_eq!(text, original);
     }

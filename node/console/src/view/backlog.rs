@@ -45,7 +45,7 @@ impl BacklogNotice {
             .filter(|item| request.can_write() && has_backlog(item))
             .map(|item| BacklogLine {
                 destination: item.destination.clone(),
-                text: describe(item),
+                text: describe_backlog(item),
                 can_retry: item.counts.unwrap_or_default().scheduled > 0
                     && item.state() == DestinationState::Active,
                 recover: request.list_url("recover", &[("destination", &item.destination)]),
@@ -68,10 +68,10 @@ pub(crate) fn has_backlog(destination: &Destination) -> bool {
     counts.scheduled + counts.dead > 0 || destination.state() == DestinationState::Disabled
 }
 
-fn describe(destination: &Destination) -> String {
+fn describe_backlog(destination: &Destination) -> String {
     let counts = destination.counts.unwrap_or_default();
-    let waiting = display::pluralize(counts.scheduled, "waiting delivery", "waiting deliveries");
-    let dead = display::pluralize(counts.dead, "dead letter", "dead letters");
+    let waiting = display::count_with_noun(counts.scheduled, "waiting delivery", "waiting deliveries");
+    let dead = display::count_with_noun(counts.dead, "dead letter", "dead letters");
     match (counts.scheduled, counts.dead) {
         (0, 0) => "is disabled".to_owned(),
         (_, 0) => format!("has {waiting}"),

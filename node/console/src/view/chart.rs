@@ -17,13 +17,13 @@ const RANGES: [(&str, &str, i64); 5] = [
 ];
 
 /// Returns the length in minutes of the time range that the URL selects.
-pub(crate) fn range_minutes(params: &Params) -> i64 {
+pub(crate) fn selected_range_minutes(params: &Params) -> i64 {
     let chosen = RANGES.iter().find(|(value, ..)| *value == params.get("range"));
     chosen.map_or(60, |(.., minutes)| *minutes)
 }
 
 /// Returns the drop-down menu with which a user selects a time range.
-pub(crate) fn range_filter(params: &Params) -> FilterForm {
+pub(crate) fn time_range_dropdown(params: &Params) -> FilterForm {
     FilterForm::new(params, "").with_select(
         "range",
         "Time range",

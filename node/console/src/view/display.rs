@@ -13,7 +13,7 @@ pub(crate) fn format_number(number: u64) -> String {
 }
 
 /// Formats a count with its noun, such as "1 delivery" or "402 deliveries".
-pub(crate) fn pluralize(count: u64, singular: &str, plural: &str) -> String {
+pub(crate) fn count_with_noun(count: u64, singular: &str, plural: &str) -> String {
     format!(
         "{} {}",
         format_number(count),
@@ -139,7 +139,7 @@ pub(crate) fn describe_cause(cause: Cause) -> &'static str {
 }
 
 /// Explains why a delivery became a dead letter.
-pub(crate) fn describe_death(reason: DeathReason) -> &'static str {
+pub(crate) fn describe_dead_letter_reason(reason: DeathReason) -> &'static str {
     match reason {
         DeathReason::Permanent | DeathReason::Unspecified => {
             "The failure is permanent, so the delivery will not be retried automatically."

@@ -73,7 +73,7 @@ impl Form {
         }
     }
 
-    pub(crate) fn with_hidden(mut self, name: &'static str, value: &str) -> Self {
+    pub(crate) fn with_hidden_field(mut self, name: &'static str, value: &str) -> Self {
         self.hidden.push((name, value.to_owned()));
         self
     }
@@ -99,7 +99,7 @@ impl Form {
 
     /// Shows the form filled in with `values`. If the values were rejected, also shows the error in `rejection`.
     pub(crate) fn into_page(mut self, values: &Params, rejection: Option<Status>) -> PageResult {
-        let status = self.fill(values, rejection);
+        let status = self.fill_values_and_errors(values, rejection);
         Ok(PageReply::Page {
             html: self.to_string(),
             title: self.title,
@@ -108,7 +108,11 @@ impl Form {
     }
 
     /// Fills the fields with their values and errors, and returns the page's HTTP status.
-    pub(crate) fn fill(&mut self, values: &Params, rejection: Option<Status>) -> StatusCode {
+    pub(crate) fn fill_values_and_errors(
+        &mut self,
+        values: &Params,
+        rejection: Option<Status>,
+    ) -> StatusCode {
         let violations = rejection.as_ref().map(failure::violations).unwrap_or_default();
         self.sections.retain(|section| !section.fields.is_empty());
         let mut invalid = Vec::new();

@@ -42,7 +42,7 @@ impl Table {
     }
 
     /// Sets the command that is suggested if there are no rows.
-    pub(crate) fn with_empty_command(self, command: String) -> Self {
+    pub(crate) fn with_command_when_empty(self, command: String) -> Self {
         Self { command, ..self }
     }
 

@@ -158,10 +158,10 @@ impl HtmlSafe for HeadlineMetrics {}
 /// A request and its response, side by side.
 #[derive(Template)]
 #[template(path = "console/parts/exchange.html")]
-pub(crate) struct ExchangeView {
+pub(crate) struct RequestResponseView {
     pub(crate) sent: String,
     pub(crate) response: String,
     pub(crate) took: String,
 }
 
-impl HtmlSafe for ExchangeView {}
+impl HtmlSafe for RequestResponseView {}

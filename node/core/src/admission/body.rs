@@ -31,7 +31,7 @@ pub(crate) enum BodyFraming {
 
 /// Reads a body, and reserves memory for it in `share`. If the request declares the body's length, that length is
 /// checked against the limits before the rest of the body arrives.
-pub(crate) async fn read(
+pub(crate) async fn read_and_reserve_memory(
     mut body: Body,
     framing: BodyFraming,
     bytes_max: usize,
@@ -123,7 +123,7 @@ mod tests {
     async fn joins_body_chunks() {
         let chunks = chunked_body(&[b"\0\0", b"\0\0\x03a", b"", b"bc"], true);
 
-        let read = read(chunks, BodyFraming::Grpc, 3, None).await;
+        let read = read_and_reserve_memory(chunks, BodyFraming::Grpc, 3, None).await;
 
         assert_eq!(read.unwrap(), &b"\0\0\0\0\x03abc"[..]);
     }
@@ -132,21 +132,21 @@ mod tests {
     async fn rejects_oversized_body_early() {
         let mut share = FairShareLimiter::new(10).try_acquire("acme", 1).unwrap();
 
-        let declared = read(
+        let declared = read_and_reserve_memory(
             chunked_body(&[b"\0\0\0", b"\0\x09"], false),
             BodyFraming::Grpc,
             8,
             None,
         )
         .await;
-        let streamed = read(
+        let streamed = read_and_reserve_memory(
             chunked_body(&[b"12345", b"6789"], false),
             BodyFraming::Http,
             8,
             None,
         )
         .await;
-        let no_room = read(
+        let no_room = read_and_reserve_memory(
             chunked_body(&[b"12345"], false),
             BodyFraming::Http,
             8,

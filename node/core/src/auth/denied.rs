@@ -53,11 +53,11 @@ impl DeniedRequests {
             return;
         }
         let command = Command::RecordDenied(RecordDenied {
-            node: replica.node(),
-            minute: api_keys::epoch_minute(replica.lease().state_now()),
+            node: replica.node_id(),
+            minute: api_keys::epoch_minute(replica.lease().state_time_now()),
             denied: denied.into_values().collect(),
         });
-        let format = pushrail_machine::query::format(&replica.view());
+        let format = pushrail_machine::query::data_format(&replica.view());
         if !format.is_ok_and(|format| format >= command.required_format()) {
             return;
         }

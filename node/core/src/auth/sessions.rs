@@ -45,24 +45,24 @@ impl AuthGuard {
 
     /// Creates a session token for a person whom the sign-on provider has identified.
     pub(crate) fn sign_in_with_sso(&self, person: SsoUser) -> Result<String, ApiError> {
-        self.start_session(&self.caller_for_person(&person)?, GrantSigner::Person(person))
+        self.start_session(&self.caller_for_sso_user(&person)?, GrantSigner::Person(person))
     }
 
     fn start_session(&self, caller: &Caller, signer: GrantSigner) -> Result<String, ApiError> {
-        caller.check_access(Access::Read)?;
-        let now = self.now_under_lease()?;
+        caller.check_role_allows(Access::Read)?;
+        let now = self.state_time_under_lease()?;
         let grant = AccessGrant {
             purpose: GrantPurpose::Console,
             signer,
             tenant: caller.tenant.as_ref().map(ToString::to_string),
             tenant_created_micros: None,
-            writes: caller.check_access(Access::Write).is_ok(),
+            writes: caller.check_role_allows(Access::Write).is_ok(),
             issued_micros: now.0,
             expires_micros: now.plus(SESSION_TTL).0,
             origins: Vec::new(),
             options: LinkOptions::default(),
         };
-        Ok(self.sign(&grant, caller.key_hash))
+        Ok(self.sign_grant(&grant, caller.key_hash))
     }
 
     /// Creates the token of a portal link. Returns the token, and the time at which sessions started with the link
@@ -74,7 +74,7 @@ impl AuthGuard {
     ) -> Result<(String, Timestamp), ApiError> {
         // This node's estimate of the time may be earlier than the creation time of a new tenant, so use the later of
         // the two.
-        let now = self.now_under_lease()?.max(portal.tenant_created);
+        let now = self.state_time_under_lease()?.max(portal.tenant_created);
         let expires = now.plus(portal.ttl);
         let grant = AccessGrant {
             purpose: GrantPurpose::Link,
@@ -88,7 +88,7 @@ impl AuthGuard {
             options: portal.options,
         };
         Ok((
-            self.sign(&grant, caller.map_or(0, |caller| caller.key_hash)),
+            self.sign_grant(&grant, caller.map_or(0, |caller| caller.key_hash)),
             expires,
         ))
     }
@@ -102,7 +102,7 @@ impl AuthGuard {
     ) -> Result<(AccessGrant, String), ApiError> {
         let (mut grant, issuer) = self.verify_grant(token)?;
         if grant.purpose != GrantPurpose::Link
-            || Timestamp(grant.issued_micros).plus(LINK_TTL) <= self.now_under_lease()?
+            || Timestamp(grant.issued_micros).plus(LINK_TTL) <= self.state_time_under_lease()?
         {
             return Err(ApiError::KeyInvalid);
         }
@@ -112,7 +112,7 @@ impl AuthGuard {
             grant.options.hide_navigation = false;
         }
         let start_page = std::mem::take(&mut grant.options.start_page);
-        let token = self.sign(&grant, issuer.key_hash);
+        let token = self.sign_grant(&grant, issuer.key_hash);
         grant.options.start_page = start_page;
         Ok((grant, token))
     }
@@ -129,7 +129,7 @@ impl AuthGuard {
         let is_person = matches!(grant.signer, GrantSigner::Person(_));
         if is_person {
             // The mapping of groups to roles may have changed since the person signed in.
-            grant.writes = issuer.check_access(Access::Write).is_ok();
+            grant.writes = issuer.check_role_allows(Access::Write).is_ok();
         }
         let tenant = grant.tenant.as_deref().map(str::parse::<TenantId>).transpose();
         let tenant = tenant.map_err(|_| ApiError::KeyInvalid)?;
@@ -144,7 +144,7 @@ impl AuthGuard {
             GrantPurpose::Console => required_access,
             GrantPurpose::Portal | GrantPurpose::Link => Access::CreateLink,
         };
-        if issuer.check_access(required_access).is_err()
+        if issuer.check_role_allows(required_access).is_err()
             || (issuer.tenant.is_some() && issuer.tenant != tenant)
         {
             return Err(ApiError::KeyInvalid);
@@ -169,10 +169,10 @@ impl AuthGuard {
     }
 
     /// Returns the caller for a person, with the role that this node's configuration gives the person's groups.
-    fn caller_for_person(&self, person: &SsoUser) -> Result<Caller, ApiError> {
+    fn caller_for_sso_user(&self, person: &SsoUser) -> Result<Caller, ApiError> {
         let roles = self.0.sign_on_roles.as_ref().ok_or(ApiError::KeyInvalid)?;
         Ok(Caller {
-            name: person.name(),
+            name: person.change_log_name(),
             key: None,
             key_hash: roles.provider_hash,
             role: roles.highest_role(person).ok_or(ApiError::KeyInvalid)?,
@@ -180,7 +180,7 @@ impl AuthGuard {
         })
     }
 
-    fn sign(&self, grant: &AccessGrant, key_hash: u128) -> String {
+    fn sign_grant(&self, grant: &AccessGrant, key_hash: u128) -> String {
         grant.sign(key_hash ^ self.0.session_secrets[0])
     }
 
@@ -195,7 +195,7 @@ impl AuthGuard {
                 (Some(found), None) => found.created.0 > grant.issued_micros,
                 // The tenant is also missing on a node that has not applied its creation yet.
                 (None, created) => {
-                    pushrail_machine::query::clock(&view)?.0 > created.unwrap_or(grant.issued_micros)
+                    pushrail_machine::query::cluster_time(&view)?.0 > created.unwrap_or(grant.issued_micros)
                 }
             },
         )
@@ -205,7 +205,7 @@ impl AuthGuard {
     /// created it.
     fn verify_grant(&self, token: &str) -> Result<(AccessGrant, Caller), ApiError> {
         let (grant, issuer) = self.verify_signature(token)?;
-        if self.now_under_lease()?.0 < grant.expires_micros {
+        if self.state_time_under_lease()?.0 < grant.expires_micros {
             Ok((grant, issuer))
         } else {
             Err(ApiError::KeyInvalid)
@@ -226,7 +226,7 @@ impl AuthGuard {
             )),
             GrantSigner::Key(id) => self.load_caller(&id.parse().map_err(|_| ApiError::KeyInvalid)?)?,
             GrantSigner::Person(person) if grant.purpose == GrantPurpose::Console => {
-                self.caller_for_person(person)?
+                self.caller_for_sso_user(person)?
             }
             // A portal link could outlive the person's session.
             GrantSigner::Person(_) => return Err(ApiError::KeyInvalid),

@@ -44,7 +44,7 @@ pub(super) struct PeerPortTls {
 impl PeerPortTls {
     /// Checks that a peer would accept this node's certificate when the peer connects to `host`. Assumes that the peer
     /// trusts the same certificate authorities as this node.
-    pub(super) fn verify(&self, host: Option<&str>) -> Result<(), TrustError> {
+    pub(super) fn verify_own_certificate(&self, host: Option<&str>) -> Result<(), TrustError> {
         trust::verify_chain(&self.chain, &self.roots, host)
     }
 }
@@ -87,7 +87,7 @@ impl ReloadableTls for PeerPortTls {
             return Err(identity.key_pair_error(&"no CA certificate is configured"));
         };
         let authorities = parse_certificates(file, contents.last().map_or(&[], Vec::as_slice))?;
-        let rejected = |reason: String| content_error(file, "CA certificates", reason);
+        let rejected = |reason: String| invalid_content_error(file, "CA certificates", reason);
         let mut roots = RootCertStore::empty();
         for (at, authority) in authorities.iter().enumerate() {
             let added = roots.add(authority.clone());
@@ -155,7 +155,7 @@ impl<'a> TlsIdentity<'a> {
         Ok(Self {
             file: *file,
             chain: parse_certificates(file, chain)?,
-            key: key.map_err(|error| content_error(key_file, "a private key", error.to_string()))?,
+            key: key.map_err(|error| invalid_content_error(key_file, "a private key", error.to_string()))?,
         })
     }
 
@@ -177,7 +177,7 @@ fn parse_certificates(
     file: &ConfiguredFile<'_>,
     pem: &[u8],
 ) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
-    let rejected = |reason: String| content_error(file, "certificates", reason);
+    let rejected = |reason: String| invalid_content_error(file, "certificates", reason);
     let found = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
     let found = found.map_err(|error| rejected(error.to_string()))?;
     if found.is_empty() {
@@ -187,7 +187,11 @@ fn parse_certificates(
     }
 }
 
-fn content_error(file: &ConfiguredFile<'_>, expected: &'static str, reason: String) -> CertificateError {
+fn invalid_content_error(
+    file: &ConfiguredFile<'_>,
+    expected: &'static str,
+    reason: String,
+) -> CertificateError {
     CertificateError::Content {
         key: file.key,
         path: file.path.to_owned(),

@@ -26,7 +26,7 @@ pub enum TrustError {
 }
 
 /// Checks a newly issued certificate against its authority's certificate. Both are in PEM format.
-pub fn verify_issued(certificate: &str, authority: &str) -> Result<(), TrustError> {
+pub fn verify_issued_certificate(certificate: &str, authority: &str) -> Result<(), TrustError> {
     let read = |pem: &str| {
         CertificateDer::from_pem_slice(pem.as_bytes()).map_err(|error| TrustError::Other(error.to_string()))
     };

@@ -5,7 +5,7 @@ use std::io;
 use std::path::PathBuf;
 
 use pushrail_adapters::net::proxy::{CREDENTIALS_FORM, EgressProxy};
-use pushrail_model::text::decode;
+use pushrail_model::text::decode_utf8_or_utf16;
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -64,7 +64,7 @@ impl EgressConfig {
         let bytes = std::fs::read(path).map_err(|error| rejected(error.to_string()))?;
         // If the file cannot be decoded as text, parse its raw bytes. The comments between its certificates may be in
         // any encoding.
-        let pem = decode(bytes.clone()).map_or(bytes, String::into_bytes);
+        let pem = decode_utf8_or_utf16(bytes.clone()).map_or(bytes, String::into_bytes);
         let roots = CertificateDer::pem_slice_iter(&pem)
             .map(|certificate| certificate.map(|certificate| certificate.to_vec()))
             .collect::<Result<Vec<_>, _>>()

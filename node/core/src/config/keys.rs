@@ -116,19 +116,19 @@ impl ConfigKeys {
         match (rule.parse)(text) {
             Some(value) => value,
             None => {
-                self.reject(key, &rule.allowed);
+                self.add_value_error(key, &rule.allowed);
                 T::default()
             }
         }
     }
 
     /// Adds an error for a key's value.
-    pub fn reject(&mut self, key: &str, allowed: &str) {
+    pub fn add_value_error(&mut self, key: &str, allowed: &str) {
         if self.has_error(key) {
             return;
         }
         let (value, source) = self.value_and_source(key);
-        let allowed = match shell_syntax::find_problem(&value) {
+        let allowed = match shell_syntax::describe_stray_shell_syntax(&value) {
             Some(reason) => format!("{allowed}; {reason}"),
             None => allowed.to_owned(),
         };
@@ -158,7 +158,7 @@ impl ConfigKeys {
                 // For an unknown key, report only that it is unknown. Its other errors would not help the user.
                 self.problems.retain(|problem| problem.key() != Some(key));
                 self.problems.push(ConfigProblem::Unknown {
-                    key: if mask::is_key(key) {
+                    key: if mask::looks_like_config_key(key) {
                         key.clone()
                     } else {
                         mask::MASK.to_owned()
@@ -171,7 +171,7 @@ impl ConfigKeys {
     }
 
     /// Returns the collected errors, if there are any.
-    pub fn finish(&mut self) -> Result<(), ConfigError> {
+    pub fn take_errors(&mut self) -> Result<(), ConfigError> {
         if self.problems.is_empty() {
             return Ok(());
         }

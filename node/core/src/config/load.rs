@@ -94,7 +94,7 @@ fn apply_file(keys: &mut ConfigKeys, path: &Path) {
     let text = match text_file::read(path) {
         Ok(text) => text,
         Err(error) => {
-            let reason = match shell_syntax::find_problem(&path.to_string_lossy()) {
+            let reason = match shell_syntax::describe_stray_shell_syntax(&path.to_string_lossy()) {
                 Some(reason) => format!("{error}; {reason}"),
                 None => error.to_string(),
             };
@@ -169,9 +169,9 @@ fn apply_flags(keys: &mut ConfigKeys, flags: &NodeFlags) {
         let pair = assignment
             .split_once('=')
             .map(|(key, value)| (key.trim(), value.trim()));
-        match pair.filter(|(key, _)| mask::is_key(key)) {
+        match pair.filter(|(key, _)| mask::looks_like_config_key(key)) {
             Some((key, value)) => {
-                if mask::is_secret(key) {
+                if mask::is_secret_config_key(key) {
                     keys.add_problem(ConfigProblem::ExposedSecret { key: key.to_owned() });
                 }
                 keys.set(key, value, ValueSource::Flag("--set".to_owned()));

@@ -12,7 +12,7 @@ const RANDOM_LENGTH_MIN: usize = 24;
 
 /// Returns a configuration value with its secrets masked.
 pub(super) fn redact(key: &str, value: &str) -> String {
-    if !value.is_empty() && is_secret(key) {
+    if !value.is_empty() && is_secret_config_key(key) {
         MASK.to_owned()
     } else {
         strip_url_credentials(value)
@@ -22,7 +22,7 @@ pub(super) fn redact(key: &str, value: &str) -> String {
 /// Formats a rejected configuration value for an error message. The value is masked if it may be a secret that was
 /// entered in the wrong place.
 pub(super) fn redact_rejected_value(key: &str, value: &str) -> String {
-    let misplaced = is_file_key(key) && !value.is_empty() && !is_path(value);
+    let misplaced = is_file_key(key) && !value.is_empty() && !looks_like_file_path(value);
     let password = last_word(key) == "proxy" && ends_in_password(value);
     if misplaced || password || looks_random(value) {
         MASK.to_owned()
@@ -33,13 +33,13 @@ pub(super) fn redact_rejected_value(key: &str, value: &str) -> String {
 
 /// Whether a string looks like the name of a configuration key. If the text before an `=` does not look like one, it
 /// must not be shown. It may be a base64 secret, and the `=` may be its padding.
-pub(super) fn is_key(text: &str) -> bool {
+pub(super) fn looks_like_config_key(text: &str) -> bool {
     let written = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '_' | '-' | '.');
     !text.is_empty() && text.chars().all(written)
 }
 
 /// Whether a key holds a secret, by its name.
-pub(super) fn is_secret(key: &str) -> bool {
+pub(super) fn is_secret_config_key(key: &str) -> bool {
     let secret = |name: &str| {
         let word = last_word(name);
         SECRET_SUFFIXES.contains(&word.strip_suffix('s').unwrap_or(word))
@@ -48,7 +48,7 @@ pub(super) fn is_secret(key: &str) -> bool {
 }
 
 /// Whether a string is clearly a file's path, rather than file contents that were given by mistake.
-pub(super) fn is_path(value: &str) -> bool {
+pub(super) fn looks_like_file_path(value: &str) -> bool {
     // A base64-encoded secret may also begin with a slash, so a value that ends with the base64 padding `=` does not
     // count as a path.
     !value.ends_with('=') && ["/", "./", "../"].iter().any(|start| value.starts_with(start))
@@ -72,7 +72,7 @@ fn last_word(name: &str) -> &str {
 fn looks_random(value: &str) -> bool {
     let parts = value.split(|c: char| !c.is_ascii_alphanumeric() && !"+/=".contains(c));
     let mut long = parts.filter(|part| part.len() >= RANDOM_LENGTH_MIN);
-    !is_path(value)
+    !looks_like_file_path(value)
         && long.any(|part| {
             part.contains(|c: char| c.is_ascii_digit()) && part.contains(|c: char| c.is_ascii_alphabetic())
         })

@@ -59,7 +59,7 @@ pub fn usize_in_range(min: usize, max: usize) -> ValueRule<usize> {
 /// The path of a directory.
 pub fn directory() -> ValueRule<String> {
     new_rule("a directory path", |text| {
-        let path = !text.is_empty() && shell_syntax::find_problem(text).is_none();
+        let path = !text.is_empty() && shell_syntax::describe_stray_shell_syntax(text).is_none();
         path.then(|| text.to_owned())
     })
 }
@@ -79,7 +79,7 @@ pub fn boolean() -> ValueRule<bool> {
 }
 
 /// Accepts one of the names in `choices`.
-pub fn choice<T: Copy + 'static>(choices: &'static [(&'static str, T)]) -> ValueRule<T> {
+pub fn parse_one_of<T: Copy + 'static>(choices: &'static [(&'static str, T)]) -> ValueRule<T> {
     let names: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
     new_rule(format!("one of {}", names.join(", ")), move |text| {
         choices
@@ -178,7 +178,8 @@ pub fn path_or_empty() -> ValueRule<Option<PathBuf>> {
     new_rule(allowed, |text| match text {
         "" => Some(None),
         text => {
-            let path = mask::is_path(text) && shell_syntax::find_problem(text).is_none();
+            let path =
+                mask::looks_like_file_path(text) && shell_syntax::describe_stray_shell_syntax(text).is_none();
             path.then(|| Some(PathBuf::from(text)))
         }
     })

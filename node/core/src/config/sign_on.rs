@@ -66,10 +66,10 @@ pub enum ClientAuthentication {
 impl SignOnConfig {
     /// Reads the configuration keys of the `sign_on` section. Returns `None` if single sign-on is off.
     pub(super) fn read(keys: &mut ConfigKeys) -> Option<Self> {
-        let issuer = keys.read_or_default(ISSUER, "", url_rule(""));
+        let issuer = keys.read_or_default(ISSUER, "", secure_url_rule(""));
         let client_id = keys.read_or_default(CLIENT_ID, "", string_rule(0));
         let client_secret_file = keys.read_or_default(CLIENT_SECRET, "", parsers::path_or_empty());
-        let redirect_url = keys.read_or_default(REDIRECT_URL, "", url_rule(SIGN_ON_CALLBACK));
+        let redirect_url = keys.read_or_default(REDIRECT_URL, "", secure_url_rule(SIGN_ON_CALLBACK));
         let operator_groups = keys.read_or_default(OPERATOR_GROUPS, "", groups_rule());
         let reader_groups = keys.read_or_default("sign_on.reader_groups", "", groups_rule());
         let groups_claim = keys.read_or_default("sign_on.groups_claim", "groups", string_rule(1));
@@ -77,7 +77,7 @@ impl SignOnConfig {
         let client_authentication = keys.read_or_default(
             "sign_on.client_authentication",
             "auto",
-            parsers::choice(&[
+            parsers::parse_one_of(&[
                 ("auto", ClientAuthentication::Auto),
                 ("basic", ClientAuthentication::Basic),
                 ("post", ClientAuthentication::Post),
@@ -111,7 +111,7 @@ impl SignOnConfig {
             ),
         ] {
             if is_missing {
-                keys.reject(key, &format!("{expected}, because {ISSUER} is set"));
+                keys.add_value_error(key, &format!("{expected}, because {ISSUER} is set"));
             }
         }
         Some(Self {
@@ -131,18 +131,18 @@ impl SignOnConfig {
 }
 
 /// Checks the keys of other sections on which single sign-on depends.
-pub(super) fn check(config: &Config, keys: &mut ConfigKeys) {
+pub(super) fn check_cross_section_constraints(config: &Config, keys: &mut ConfigKeys) {
     if config.sign_on.is_none() {
         return;
     }
     if config.credentials.keys_file.is_none() && config.credentials.keys.expose().is_empty() {
-        keys.reject(
+        keys.add_value_error(
             "credentials.keys_file",
             "the path of a key ring, because single sign-on (sign_on.issuer) signs its sessions with it",
         );
     }
     if !config.requires_api_keys() {
-        keys.reject(
+        keys.add_value_error(
             "auth.required",
             "on, because single sign-on (sign_on.issuer) protects nothing while the node requires no API keys",
         );
@@ -161,7 +161,7 @@ pub(crate) fn is_https_or_loopback(url: &Url) -> bool {
 }
 
 /// A protected URL, or nothing. If `path` is not empty, the URL must have that path.
-fn url_rule(path: &'static str) -> ValueRule<Option<Url>> {
+fn secure_url_rule(path: &'static str) -> ValueRule<Option<Url>> {
     let with_path = match path {
         "" => String::new(),
         path => format!(" with the path {path},"),

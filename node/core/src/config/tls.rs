@@ -98,12 +98,12 @@ impl TlsConfig {
             };
             for (key, _) in group.iter().filter(|(_, path)| path.is_none()) {
                 rejected = true;
-                keys.reject(key, &format!("a file path, because {set_key} is set"));
+                keys.add_value_error(key, &format!("a file path, because {set_key} is set"));
             }
         }
         let none = self.client_files().is_none() && self.peer_files().is_none();
         if self.accept_plain && none && !rejected {
-            keys.reject(
+            keys.add_value_error(
                 ACCEPT_PLAIN,
                 &format!("false, because TLS is off unless {CERTIFICATE} or {PEER_CERTIFICATE} is set"),
             );
@@ -127,7 +127,9 @@ mod tests {
         }
         let tls = TlsConfig::read(&mut keys);
         tls.check(&mut keys);
-        keys.finish().map(|()| tls).map_err(|error| error.to_string())
+        keys.take_errors()
+            .map(|()| tls)
+            .map_err(|error| error.to_string())
     }
 
     #[test]

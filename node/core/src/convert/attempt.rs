@@ -6,7 +6,7 @@ use pushrail_model::ids::{AttemptId, DeliveryId, EventId, EventSeq};
 use pushrail_model::outcome::Outcome;
 use pushrail_model::verdict::Verdict;
 
-use crate::convert::{death_reason_to_proto, failure, moment, payload_bytes, span};
+use crate::convert::{dead_letter_reason_to_proto, failure, moment, payload_for_response, span};
 
 /// The bytes that encryption adds to a response excerpt: the encryption header, and the error message that is encrypted
 /// along with the excerpt.
@@ -58,7 +58,7 @@ pub(crate) fn attempt_to_proto(
         next_due: record.next_due.and_then(moment),
         exchange: attempt.exchange.map(|exchange| v1::Exchange {
             first_attempt: AttemptId {
-                delivery: sibling_delivery_id(id, exchange.first, exchange.destination_index),
+                delivery: delivery_id_in_same_batch(id, exchange.first, exchange.destination_index),
                 run: exchange.run,
                 number: exchange.number,
                 epoch: attempt.epoch,
@@ -75,9 +75,9 @@ pub(crate) fn attempt_to_proto(
         excerpt_sealed: observed.excerpt_sealed,
         destination_version: attempt.sent.map(|sent| sent.destination_version),
         request: None,
-        sent_payload: sent.and_then(|sent| payload_bytes(&sent.body)),
-        sent_request: sent.and_then(|sent| payload_bytes(&sent.request)),
-        sent_sealed: sent.is_some_and(|sent| sent.body.is_sealed()),
+        sent_payload: sent.and_then(|sent| payload_for_response(&sent.body)),
+        sent_request: sent.and_then(|sent| payload_for_response(&sent.request)),
+        sent_sealed: sent.is_some_and(|sent| sent.body.is_encrypted()),
         transformed_by: attempt.transformed_by.map_or_else(String::new, |by| {
             AttemptId {
                 delivery: id,
@@ -93,7 +93,8 @@ pub(crate) fn attempt_to_proto(
 fn rejected_batch_to_proto(rejection: &StoredRejection, id: DeliveryId) -> v1::Refusal {
     let observed = &rejection.observed;
     v1::Refusal {
-        first_delivery: sibling_delivery_id(id, rejection.first, rejection.destination_index).to_string(),
+        first_delivery: delivery_id_in_same_batch(id, rejection.first, rejection.destination_index)
+            .to_string(),
         started: moment(rejection.start),
         took: span(rejection.duration),
         events: rejection.events,
@@ -107,7 +108,7 @@ fn rejected_batch_to_proto(rejection: &StoredRejection, id: DeliveryId) -> v1::R
 }
 
 /// Returns the id of another delivery in the same batch.
-fn sibling_delivery_id(id: DeliveryId, seq: EventSeq, index: u16) -> DeliveryId {
+fn delivery_id_in_same_batch(id: DeliveryId, seq: EventSeq, index: u16) -> DeliveryId {
     DeliveryId {
         event: EventId { seq, ..id.event },
         destination_index: index,
@@ -126,7 +127,7 @@ fn verdict_to_proto(verdict: Verdict) -> v1::Verdict {
             retries_max,
         }),
         Verdict::DeadLetter(reason) => v1::verdict::Verdict::Bury(v1::verdict::Bury {
-            reason: i32::from(death_reason_to_proto(reason)),
+            reason: i32::from(dead_letter_reason_to_proto(reason)),
         }),
     };
     v1::Verdict {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use metrics::{counter, histogram};
 use pushrail_adapters::adapter::{Adapter, OutgoingEvent, SendFault, SendResult};
-use pushrail_adapters::send::{GRACE, send};
+use pushrail_adapters::send::{GRACE, send_catching_panics};
 use pushrail_adapters::settings::InvalidField;
 use pushrail_adapters::webhooks::overrides::RequestOverrides;
 use pushrail_adapters::{registry, retry_statuses, rules};
@@ -25,11 +25,11 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 use pushrail_raft::replica::Replica;
 use pushrail_scripts::ScriptRunner;
 
-use crate::delivery::batch_reply::{SentBatch, SplitReply, is_unknown_code};
+use crate::delivery::batch_reply::{PerDeliveryReplies, SentBatch, has_unknown_error_code};
 use crate::delivery::encryption::EventEncryption;
 use crate::delivery::fence::FenceGuard;
-use crate::delivery::link_cache::OpenLink;
-use crate::delivery::message::ReturnedDelivery;
+use crate::delivery::link_cache::OpenDestinationClient;
+use crate::delivery::message::DeliveryToRequeue;
 use crate::delivery::order;
 use crate::delivery::outbound::endpoints::EndpointTable;
 use crate::delivery::outgoing::{self, OutgoingContent, WithholdReason};
@@ -57,9 +57,9 @@ pub(crate) struct AttemptBatch {
     pub(crate) queue: QueueKey,
     /// The deliveries to send. The list is never empty.
     pub(crate) due: Vec<DueDelivery>,
-    /// The destination's `OpenLink` (the handle through which its adapter sends requests), or the errors in the
+    /// The destination's `OpenDestinationClient` (the handle through which its adapter sends requests), or the errors in the
     /// destination's settings.
-    pub(crate) link: Result<OpenLink, Vec<InvalidField>>,
+    pub(crate) link: Result<OpenDestinationClient, Vec<InvalidField>>,
     /// For each delivery, the rejections of earlier batches that contained it.
     pub(crate) rejections: HashMap<EventSeq, Vec<BatchRejection>>,
     pub(crate) epoch: Epoch,
@@ -92,8 +92,8 @@ fn next_attempt_number(due: &DueDelivery) -> AttemptNumber {
     AttemptNumber(due.delivery.attempts_made.saturating_add(1))
 }
 
-fn return_unsent(due: &DueDelivery) -> ReturnedDelivery {
-    ReturnedDelivery::new_unsent(due.event.id.seq)
+fn requeue_unsent(due: &DueDelivery) -> DeliveryToRequeue {
+    DeliveryToRequeue::new_unsent(due.event.id.seq)
 }
 
 /// Makes one attempt for each delivery. Returns the attempts, and the deliveries to requeue without an attempt.
@@ -107,22 +107,25 @@ pub(crate) async fn run_attempts(
     context: &AttemptContext,
     job: AttemptBatch,
     fence_guard: FenceGuard,
-) -> (Vec<Attempt>, Vec<ReturnedDelivery>) {
+) -> (Vec<Attempt>, Vec<DeliveryToRequeue>) {
     let tenant = job.link.as_ref().map_or("", |link| link.tenant.as_str());
-    let refilters = job.due.iter().any(refilter::is_needed);
+    let refilters = job.due.iter().any(refilter::needs_refilter);
     let prepare = async {
         let mut filtered_out = Vec::new();
         if refilters {
             let node = (&context.replica, &context.scripts, context.keyring.as_ref());
             // Box the future, so that it does not increase the task size of attempts that run no filters.
-            filtered_out = Box::pin(refilter::find_withheld(node, tenant, job.queue, &job.due)).await;
+            filtered_out = Box::pin(refilter::find_deliveries_to_withhold(
+                node, tenant, job.queue, &job.due,
+            ))
+            .await;
         }
         outgoing::prepare_batch(&context.scripts, &context.keyring, tenant, &job.due, filtered_out).await
     };
     let (fence_guard, prepared, unchanged) = if refilters || job.due.iter().any(outgoing::needs_transform) {
         // Release the fence guard while scripts run. Otherwise a slow script would keep the fence from
         // advancing, and delay calls that wait for the fence, such as pausing another destination.
-        let (fence_guard, prepared) = fence_guard.release_during(prepare).await;
+        let (fence_guard, prepared) = fence_guard.release_while_awaiting(prepare).await;
         (
             fence_guard,
             prepared,
@@ -131,11 +134,11 @@ pub(crate) async fn run_attempts(
     } else {
         (fence_guard, prepare.await, true)
     };
-    let lease = context.replica.lease_at(fence_guard.index());
+    let lease = context.replica.lease_for_view_index(fence_guard.index());
     if !lease.is_held() || !unchanged {
-        return (Vec::new(), job.due.iter().map(return_unsent).collect());
+        return (Vec::new(), job.due.iter().map(requeue_unsent).collect());
     }
-    let start = lease.state_now().max(job.decided_at);
+    let start = lease.state_time_now().max(job.decided_at);
     // Order: check the lease and take the start time before dropping the guard. Once the guard is gone, this node may
     // report a newer fence, which promises that no more attempts will start from the state that this attempt uses.
     drop(fence_guard);
@@ -146,7 +149,7 @@ pub(crate) async fn run_attempts(
     for (due, outgoing) in job.due.iter().zip(prepared) {
         let group = due.delivery.order_group;
         if group.is_some_and(|group| stopped.contains(&group)) {
-            behind.push(return_unsent(due));
+            behind.push(requeue_unsent(due));
             continue;
         }
         let expired = verdict::event_expiry(due).is_some_and(|at| at <= start);
@@ -212,21 +215,24 @@ fn is_destination_and_epoch_unchanged(context: &AttemptContext, job: &AttemptBat
 async fn send_batch(
     context: &AttemptContext,
     job: &AttemptBatch,
-    link: &OpenLink,
+    link: &OpenDestinationClient,
     start: Timestamp,
     sent: &[(&DueDelivery, OutgoingContent<'_>)],
     unsent: Vec<Attempt>,
-) -> (Vec<Attempt>, Vec<ReturnedDelivery>) {
-    let now = context.replica.lease().wall_now();
+) -> (Vec<Attempt>, Vec<DeliveryToRequeue>) {
+    let now = context.replica.lease().wall_time_now();
     let batch: Vec<_> = sent
         .iter()
-        .map(|(due, outgoing)| build_dispatch(link, due, outgoing, now))
+        .map(|(due, outgoing)| build_outgoing_event(link, due, outgoing, now))
         .collect();
     let started_at = Instant::now();
-    let reply = send(link.link.as_ref(), &batch, context.attempt_timeout + GRACE).await;
+    let reply = send_catching_panics(link.link.as_ref(), &batch, context.attempt_timeout + GRACE).await;
     if reply.fault == Some(SendFault::Interrupted) {
-        let mut returned = sent.iter().map(|(due, _)| return_unsent(due)).collect();
-        return (order::enforce_order(&job.due, unsent, &mut returned), returned);
+        let mut returned = sent.iter().map(|(due, _)| requeue_unsent(due)).collect();
+        return (
+            order::select_attempts_to_record(&job.due, unsent, &mut returned),
+            returned,
+        );
     }
     if matches!(reply.fault, Some(SendFault::Timeout | SendFault::Broken)) {
         context.endpoints.record_lost_request(job.queue);
@@ -238,7 +244,7 @@ async fn send_batch(
     };
     let repeats = (reply.fault.is_some() || !reply.events.is_empty())
         && should_split_on_unknown_code(context, job, &reply, &sent_batch).await;
-    let SplitReply {
+    let PerDeliveryReplies {
         attributed: own,
         mut returned,
     } = sent_batch.split_reply(&reply, repeats, |reply| classify_reply(job, reply));
@@ -246,13 +252,13 @@ async fn send_batch(
     for (due, reply) in own {
         all.push(attempt_from_reply(context, job, due, start, sent_batch.took, reply).await);
     }
-    let mut all = order::enforce_order(&job.due, all, &mut returned);
+    let mut all = order::select_attempts_to_record(&job.due, all, &mut returned);
     let sent_seqs: HashSet<EventSeq> = sent.iter().map(|(due, _)| due.event.id.seq).collect();
     let attempts = all
         .iter_mut()
         .filter(|attempt| sent_seqs.contains(&attempt.delivery.seq));
     let mut attempts: Vec<&mut Attempt> = attempts.collect();
-    sent_batch.link_attempts(&mut attempts);
+    sent_batch.link_attempts_to_first(&mut attempts);
 
     let elsewhere = batch
         .iter()
@@ -272,7 +278,7 @@ async fn send_batch(
             attempt.transformed_by = outgoing
                 .transformed
                 .as_ref()
-                .map(|_| attempt.to_mark())
+                .map(|_| attempt.to_attempt_ref())
                 .or(due.delivery.transformed_by);
         }
         if let (true, Outcome::Failed(failure)) = (elsewhere, &mut attempt.outcome) {
@@ -324,9 +330,9 @@ async fn should_split_on_unknown_code(
     let mut failed = Vec::new();
     let mut is_final = false;
     for (index, due) in batch.sent.iter().copied().enumerate() {
-        let reply = reply.for_event(index);
+        let reply = reply.for_event_at_index(index);
         let outcome = classify_reply(job, &reply);
-        if matches!(&outcome, Outcome::Failed(failure) if is_unknown_code(&reply, failure)) {
+        if matches!(&outcome, Outcome::Failed(failure) if has_unknown_error_code(&reply, failure)) {
             let attempt = build_attempt(
                 context,
                 job,
@@ -340,7 +346,7 @@ async fn should_split_on_unknown_code(
             failed.push(due);
         }
     }
-    failed.len() > 1 && (is_final || unknown_code::is_repeated(context, job, &failed).await)
+    failed.len() > 1 && (is_final || unknown_code::has_repeated_unknown_error(context, job, &failed).await)
 }
 
 /// Creates the attempt record for a delivery that is not being sent to the destination.
@@ -404,8 +410,8 @@ async fn attempt_from_reply(
     attempt
 }
 
-fn build_dispatch<'a>(
-    link: &'a OpenLink,
+fn build_outgoing_event<'a>(
+    link: &'a OpenDestinationClient,
     due: &'a DueDelivery,
     outgoing: &'a OutgoingContent<'_>,
     now: Timestamp,
@@ -433,7 +439,7 @@ fn build_dispatch<'a>(
 fn classify_reply(job: &AttemptBatch, reply: &SendResult) -> Outcome {
     match job.adapter().zip(job.due.first()) {
         Some((adapter, due)) => {
-            retry_statuses::classify(adapter.spec(), &due.destination.spec.settings, reply)
+            retry_statuses::classify_send_result(adapter.spec(), &due.destination.spec.settings, reply)
         }
         None => Outcome::Failed(rules::unknown_kind_failure()),
     }

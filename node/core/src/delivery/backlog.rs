@@ -115,12 +115,12 @@ impl Backlog {
     }
 
     /// Takes the next row that was read ahead.
-    pub(crate) fn pop(&mut self) -> Option<ScheduleRow> {
+    pub(crate) fn pop_read_ahead_row(&mut self) -> Option<ScheduleRow> {
         self.read_ahead.pop_front()
     }
 
     /// Where the next read starts, and how many rows it should read.
-    pub(crate) fn next_read(&self) -> (ScheduleRow, usize) {
+    pub(crate) fn next_read_start_and_limit(&self) -> (ScheduleRow, usize) {
         (self.cursor, self.read_rows)
     }
 

@@ -101,7 +101,7 @@ impl BacklogStates {
     }
 
     /// The backlog that becomes due first.
-    pub(crate) fn first_waiting(&self) -> Option<(Timestamp, QueueKey)> {
+    pub(crate) fn earliest_waiting_backlog(&self) -> Option<(Timestamp, QueueKey)> {
         self.waiting.first().copied()
     }
 

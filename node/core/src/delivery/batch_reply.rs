@@ -8,7 +8,7 @@ use pushrail_model::attempt::{Attempt, BatchExchange, BatchRejection};
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed, Outcome};
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::delivery::message::ReturnedDelivery;
+use crate::delivery::message::DeliveryToRequeue;
 
 /// After a batch is rejected, the next batch is smaller by this factor. A few rejections are then enough to isolate the
 /// event that causes them.
@@ -20,7 +20,7 @@ pub(crate) fn reduced_batch_size(events: usize) -> usize {
 }
 
 /// Whether a reply has an error code that is not among the known codes of the destination type.
-pub(crate) fn is_unknown_code(reply: &SendResult, failure: &Failure) -> bool {
+pub(crate) fn has_unknown_error_code(reply: &SendResult, failure: &Failure) -> bool {
     matches!(reply.fault, Some(SendFault::Code(_) | SendFault::EventCode(_)))
         && (failure.class, failure.cause) == (FailureClass::Transient, Cause::Unknown)
 }
@@ -33,11 +33,11 @@ pub(crate) struct SentBatch<'a> {
 }
 
 /// A reply, split by delivery.
-pub(crate) struct SplitReply<'a> {
+pub(crate) struct PerDeliveryReplies<'a> {
     /// The deliveries that the reply applies to, each with its own part of the reply.
     pub(crate) attributed: Vec<(&'a DueDelivery, SendResult)>,
     /// Deliveries that failed only because of another event.
-    pub(crate) returned: Vec<ReturnedDelivery>,
+    pub(crate) returned: Vec<DeliveryToRequeue>,
 }
 
 impl<'a> SentBatch<'a> {
@@ -51,16 +51,16 @@ impl<'a> SentBatch<'a> {
         reply: &SendResult,
         is_repeated: bool,
         classify: impl Fn(&SendResult) -> Outcome,
-    ) -> SplitReply<'a> {
+    ) -> PerDeliveryReplies<'a> {
         let mut attributed = Vec::new();
         let mut others = Vec::new();
         for (index, due) in self.sent.iter().enumerate() {
-            let own_reply = reply.for_event(index);
+            let own_reply = reply.for_event_at_index(index);
             match classify(&own_reply) {
                 Outcome::Failed(failure)
                     if self.sent.len() > 1
-                        && (may_be_caused_by_another(&failure, !reply.events.is_empty())
-                            || (is_repeated && is_unknown_code(&own_reply, &failure))) =>
+                        && (may_be_caused_by_another_event(&failure, !reply.events.is_empty())
+                            || (is_repeated && has_unknown_error_code(&own_reply, &failure))) =>
                 {
                     others.push((*due, own_reply, failure));
                 }
@@ -91,14 +91,14 @@ impl<'a> SentBatch<'a> {
                     Observed::default()
                 },
             };
-            ReturnedDelivery {
+            DeliveryToRequeue {
                 seq: due.event.id.seq,
                 batch_max: Some(batch_max),
                 rejection: Some(rejection),
                 behind: None,
             }
         });
-        SplitReply {
+        PerDeliveryReplies {
             returned: returned.collect(),
             attributed,
         }
@@ -106,7 +106,7 @@ impl<'a> SentBatch<'a> {
 
     /// Makes each attempt of a batch refer to the batch's first attempt, which is the only one that stores the response
     /// body.
-    pub(crate) fn link_attempts(&self, attempts: &mut [&mut Attempt]) {
+    pub(crate) fn link_attempts_to_first(&self, attempts: &mut [&mut Attempt]) {
         let (Some(first), true) = (attempts.first(), self.sent.len() > 1) else {
             return;
         };
@@ -135,7 +135,7 @@ impl<'a> SentBatch<'a> {
 /// Whether an event may have failed because of another event in its batch. If the reply has a result for each event
 /// (`reported_by_event`), this is true only if the cause is `FailedWithBatch`. Otherwise it is true for a permanent
 /// failure whose cause is `Rejected` or `TooLarge`.
-fn may_be_caused_by_another(failure: &Failure, reported_by_event: bool) -> bool {
+fn may_be_caused_by_another_event(failure: &Failure, reported_by_event: bool) -> bool {
     if reported_by_event {
         return failure.cause == Cause::FailedWithBatch;
     }

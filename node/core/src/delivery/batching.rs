@@ -43,7 +43,7 @@ pub(crate) struct DueBatch {
 
 impl DueBatch {
     /// Returns how many of the node's concurrency slots the batch occupies.
-    pub(crate) fn slot_count(&self) -> usize {
+    pub(crate) fn concurrency_slot_count(&self) -> usize {
         match self.due.len() {
             1 => 1,
             _ => (self.bytes / SLOT_BYTES).max(1),
@@ -92,14 +92,14 @@ impl BatchCollector<'_> {
             if batch.due.len() >= events_max {
                 return Ok(Some(batch));
             }
-            if self.queue.is_started(self.key, row) {
+            if self.queue.mark_for_reread_if_started(self.key, row) {
                 continue;
             }
             let DueRowStatus::Due(due, _) = inspect_due_row(self.view, self.node, self.key, row, self.now)?
             else {
                 continue;
             };
-            if self.has_other_type(&batch, &due) {
+            if self.has_different_event_type(&batch, &due) {
                 batch.skipped.get_or_insert(row);
             } else if self.try_add(&mut batch, *due) {
                 batch.rows.push(row);
@@ -113,14 +113,14 @@ impl BatchCollector<'_> {
             .filter_map(|due| self.ordering_group(due))
             .collect();
         for (group, head) in groups {
-            self.add_followers(&mut batch, group, head, &mut events_max)?;
+            self.add_same_key_followers(&mut batch, group, head, &mut events_max)?;
         }
         Ok(Some(batch))
     }
 
     /// Adds the deliveries that wait behind `head` with the same ordering key. Stops at the first one that does not fit
     /// in the batch or cannot be sent yet.
-    fn add_followers(
+    fn add_same_key_followers(
         &self,
         batch: &mut DueBatch,
         group: u64,
@@ -132,7 +132,7 @@ impl BatchCollector<'_> {
         }
         // Read all deliveries with this ordering key from the start, because a replayed delivery can sort before `head`
         // and must then be sent next.
-        let members = query::due::group_members(
+        let members = query::due::ordering_group_members(
             self.view,
             self.key,
             group,
@@ -148,13 +148,14 @@ impl BatchCollector<'_> {
                 break;
             };
             let is_waiting = due.delivery.state == DeliveryState::Scheduled { due: NEVER };
-            if !is_waiting || due.delivery.first_due > self.now || self.has_other_type(batch, &due) {
+            if !is_waiting || due.delivery.first_due > self.now || self.has_different_event_type(batch, &due)
+            {
                 break;
             }
             // This delivery is sent before it is due, so its retry window has not started. Set the window's start here,
             // in the same way that the state machine does when a delivery becomes due.
             due.delivery.first_due = self.now;
-            due.delivery.held_before = due.destination.total_held_time(self.now);
+            due.delivery.held_before = due.destination.total_paused_or_disabled_time(self.now);
             if !self.try_add(batch, due) {
                 break;
             }
@@ -211,7 +212,7 @@ impl BatchCollector<'_> {
             let Some(due) = query::due::load_for_dispatch(self.view, self.key, row.1)? else {
                 continue;
             };
-            self.account_for_event(&mut partial_batch, &due);
+            self.add_event_to_partial_batch(&mut partial_batch, &due);
             partial_batch.groups.extend(self.ordering_group(&due));
         }
         let mut groups = std::mem::take(&mut partial_batch.groups);
@@ -220,9 +221,10 @@ impl BatchCollector<'_> {
                 break;
             }
             let capacity = self.limits.events_max.saturating_sub(partial_batch.followers);
-            for seq in query::due::group_members(self.view, self.key, *group, Some(*last), capacity)? {
+            for seq in query::due::ordering_group_members(self.view, self.key, *group, Some(*last), capacity)?
+            {
                 if let Some(due) = query::due::load_for_dispatch(self.view, self.key, seq)? {
-                    self.account_for_event(&mut partial_batch, &due);
+                    self.add_event_to_partial_batch(&mut partial_batch, &due);
                 }
                 partial_batch.followers += 1;
                 *last = seq;
@@ -236,7 +238,7 @@ impl BatchCollector<'_> {
 
     /// Adds an event's size to a waiting batch. If the event must be sent before the batch's deadline, moves the
     /// deadline earlier.
-    fn account_for_event(&self, partial_batch: &mut PartialBatch, due: &DueDelivery) {
+    fn add_event_to_partial_batch(&self, partial_batch: &mut PartialBatch, due: &DueDelivery) {
         partial_batch.bytes = partial_batch.bytes.saturating_add(payload_bytes(due));
         let accepted = due.event.accepted;
         let details = &due.event.new.details;
@@ -263,13 +265,13 @@ impl BatchCollector<'_> {
         Some((group, due.event.id.seq))
     }
 
-    fn has_other_type(&self, batch: &DueBatch, due: &DueDelivery) -> bool {
+    fn has_different_event_type(&self, batch: &DueBatch, due: &DueDelivery) -> bool {
         let differs = |first: &DueDelivery| first.event.new.event_type != due.event.new.event_type;
         self.limits.by_type && batch.due.first().is_some_and(differs)
     }
 
     fn events_max(&self, seq: EventSeq) -> usize {
-        self.queue.batch_max(self.key, seq, self.limits.events_max)
+        self.queue.batch_size_max(self.key, seq, self.limits.events_max)
     }
 }
 

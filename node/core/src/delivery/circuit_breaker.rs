@@ -15,7 +15,7 @@ const PROBE_PAUSE_MAX: Span = Span::from_secs(30);
 
 /// What the result of a request shows about the health of its destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ExchangeResult {
+pub(crate) enum RequestHealthSignal {
     /// The destination works, even if it rejected some events.
     Succeeded,
     /// All events failed with a transient error.
@@ -82,13 +82,13 @@ impl CircuitBreakers {
     }
 
     /// Notes the result of a request to a destination.
-    pub(crate) fn record_result(&mut self, queue: QueueKey, result: ExchangeResult, now: Timestamp) {
+    pub(crate) fn record_result(&mut self, queue: QueueKey, result: RequestHealthSignal, now: Timestamp) {
         let Some(breaker) = self.0.get_mut(&queue) else {
             return;
         };
         match result {
-            ExchangeResult::Succeeded => breaker.reset_failures(),
-            ExchangeResult::Failed => {
+            RequestHealthSignal::Succeeded => breaker.reset_failures(),
+            RequestHealthSignal::Failed => {
                 if breaker.failures == 0 {
                     breaker.failing_since = now;
                 }
@@ -99,7 +99,7 @@ impl CircuitBreakers {
                     breaker.probes = breaker.probes.saturating_add(1);
                 }
             }
-            ExchangeResult::Unknown => {}
+            RequestHealthSignal::Unknown => {}
         }
         if breaker.failures == 0 && breaker.rate_allows_at <= now {
             self.0.remove(&queue);
@@ -114,7 +114,7 @@ impl CircuitBreakers {
     /// Whether the next probe of a failing destination should be an event that was never attempted. The destination may
     /// be rejecting only the events that have failed so far, and those must not block all the others. Probes therefore
     /// alternate between an event that was never attempted and the event that has been due the longest.
-    pub(crate) fn should_probe_untried(&self, queue: QueueKey) -> bool {
+    pub(crate) fn should_probe_with_untried_event(&self, queue: QueueKey) -> bool {
         self.0.get(&queue).is_some_and(|breaker| breaker.probes % 2 == 1)
     }
 
@@ -172,7 +172,7 @@ mod tests {
         breakers.record_sent(queue_key(), 20, limits, now);
 
         assert_eq!(breakers.next_allowed_at(queue_key()), now.plus(Span(2_100_000)));
-        breakers.record_result(queue_key(), ExchangeResult::Succeeded, now);
+        breakers.record_result(queue_key(), RequestHealthSignal::Succeeded, now);
         assert_eq!(
             breakers.next_allowed_at(queue_key()),
             now.plus(Span(2_100_000)),
@@ -180,7 +180,7 @@ mod tests {
         );
         breakers.record_result(
             queue_key(),
-            ExchangeResult::Succeeded,
+            RequestHealthSignal::Succeeded,
             now.plus(Span::from_secs(3)),
         );
         assert_eq!(breakers.next_allowed_at(queue_key()), Timestamp::ZERO);
@@ -192,7 +192,7 @@ mod tests {
         let mut now = Timestamp(1_000_000);
         let fail_once = |breakers: &mut CircuitBreakers, now: Timestamp| {
             breakers.record_sent(queue_key(), 1, LIMITS, now);
-            breakers.record_result(queue_key(), ExchangeResult::Failed, now);
+            breakers.record_result(queue_key(), RequestHealthSignal::Failed, now);
             breakers
                 .next_allowed_at(queue_key())
                 .since(now)
@@ -208,11 +208,14 @@ mod tests {
 
         assert_eq!(pauses, [1, 2, 4, 8, 16, 30, 30, 30]);
         assert!(breakers.is_probing(queue_key()));
-        assert!(!breakers.should_probe_untried(queue_key()), "every second one is");
+        assert!(
+            !breakers.should_probe_with_untried_event(queue_key()),
+            "every second one is"
+        );
         fail_once(&mut breakers, now);
-        assert!(breakers.should_probe_untried(queue_key()));
+        assert!(breakers.should_probe_with_untried_event(queue_key()));
         breakers.record_sent(queue_key(), 1, LIMITS, now);
-        breakers.record_result(queue_key(), ExchangeResult::Succeeded, now);
+        breakers.record_result(queue_key(), RequestHealthSignal::Succeeded, now);
         assert!(!breakers.is_probing(queue_key()));
         assert_eq!(breakers.next_allowed_at(queue_key()), Timestamp::ZERO);
     }

@@ -29,7 +29,7 @@ use crate::delivery::batching::BatchCollector;
 use crate::delivery::circuit_breaker::PacingLimits;
 use crate::delivery::inspect::{DueRowStatus, inspect_due_row};
 use crate::delivery::launch::AttemptLauncher;
-use crate::delivery::link_cache::{LinkCache, OpenLinkResult};
+use crate::delivery::link_cache::{DestinationClientCache, OpenClientResult};
 use crate::delivery::load::{LoadMeter, ThreadTimes};
 use crate::delivery::message::{LoopMessage, ShutdownDeadlines};
 use crate::delivery::owned_shards::OwnedShards;
@@ -50,7 +50,7 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(250);
 /// The loop's state.
 pub(crate) struct DeliveryLoop {
     launcher: AttemptLauncher,
-    links: LinkCache,
+    links: DestinationClientCache,
     hints: HintStream,
     messages: UnboundedReceiver<LoopMessage>,
     queue: DeliveryQueue,
@@ -67,7 +67,7 @@ pub(crate) struct DeliveryLoop {
     records_version: bool,
 }
 
-fn pace_limits(spec: &DestinationSpec) -> PacingLimits {
+fn pacing_limits(spec: &DestinationSpec) -> PacingLimits {
     PacingLimits {
         rate: convert::destination::effective_rate_limit(spec),
         longest_delay: spec.retry.longest_delay(),
@@ -88,7 +88,7 @@ enum RemainingWork {
 impl DeliveryLoop {
     pub(crate) fn new(
         launcher: AttemptLauncher,
-        links: LinkCache,
+        links: DestinationClientCache,
         messages: UnboundedReceiver<LoopMessage>,
         queue: DeliveryQueue,
     ) -> Self {
@@ -114,7 +114,7 @@ impl DeliveryLoop {
     pub(crate) async fn run(mut self) -> Result<(), StoreError> {
         loop {
             while let Some(notice) = self.hints.try_next() {
-                self.on_notice(notice);
+                self.on_hint(notice);
             }
             while let Ok(event) = self.messages.try_recv() {
                 self.on_message(event);
@@ -126,7 +126,7 @@ impl DeliveryLoop {
             // holds for two reasons. Later rounds use views at least as new as this one, and `fence_tracker` keeps the
             // fence low enough for attempts that are scheduled but have not started.
             self.replica()
-                .report_fence(self.launcher.fence_tracker.current_fence(view.applied()));
+                .report_fence(self.launcher.fence_tracker.current_fence(view.applied_index()));
             self.report_load(&view)?;
             drop(view);
             if self.is_done() {
@@ -139,7 +139,7 @@ impl DeliveryLoop {
                     tokio::task::yield_now().await;
                     continue;
                 }
-                RemainingWork::UntilDue(due) => due.since(self.state_now()).as_duration().min(TICK),
+                RemainingWork::UntilDue(due) => due.since(self.state_time_now()).as_duration().min(TICK),
                 RemainingWork::Nothing => TICK,
             };
             tokio::select! {
@@ -154,33 +154,34 @@ impl DeliveryLoop {
     /// Tells the recorder to record attempts immediately while something is waiting for those records: the release of a
     /// shard, the shutdown, or the start of new attempts.
     fn update_recorder_urgency(&mut self) {
-        let is_urgent =
-            self.shutdown.is_some() || self.owned.has_leaving() || self.queue.is_blocked_on_recorder();
+        let is_urgent = self.shutdown.is_some()
+            || self.owned.has_shards_to_release()
+            || self.queue.is_blocked_on_recorder();
         if std::mem::replace(&mut self.is_urgent, is_urgent) != is_urgent {
             self.launcher.recorder.set_urgent(is_urgent);
         }
     }
 
-    fn on_notice(&mut self, notice: HintEvent) {
+    fn on_hint(&mut self, notice: HintEvent) {
         match notice {
             HintEvent::Hint(Hint::Due { queue, due, only }) => match only {
                 Some(seq) => self.queue.add_due_row(queue, (due, seq)),
                 None => self.queue.mark_due(queue, due),
             },
             HintEvent::Hint(Hint::Health { .. }) => {}
-            HintEvent::Hint(Hint::Destination { queue }) => self.queue.resume(queue),
+            HintEvent::Hint(Hint::Destination { queue }) => self.queue.resume_destination(queue),
             HintEvent::Hint(Hint::Shard(shard)) => {
                 self.owned.mark_changed(shard);
             }
             HintEvent::Missed => {
                 debug!("missed some notifications of state changes; rescanning all queues");
-                self.owned.reload_all();
+                self.owned.mark_all_for_reload();
             }
         }
     }
 
     fn on_message(&mut self, event: LoopMessage) {
-        let now = self.state_now();
+        let now = self.state_time_now();
         match event {
             LoopMessage::RequestEnded {
                 queue,
@@ -214,15 +215,16 @@ impl DeliveryLoop {
         let Some(shutdown) = self.shutdown else {
             return false;
         };
-        self.queue.in_flight() == 0 && (self.owned.is_empty() || Instant::now() >= shutdown.drop_shards_at)
+        self.queue.concurrency_slots_in_use() == 0
+            && (self.owned.is_empty() || Instant::now() >= shutdown.drop_shards_at)
     }
 
     fn replica(&self) -> &Replica {
         &self.launcher.context.replica
     }
 
-    fn state_now(&self) -> Timestamp {
-        self.replica().lease().state_now()
+    fn state_time_now(&self) -> Timestamp {
+        self.replica().lease().state_time_now()
     }
 
     fn run_round(&mut self, view: &StateView) -> Result<RemainingWork, StoreError> {
@@ -230,37 +232,38 @@ impl DeliveryLoop {
         for (shard, is_owned) in self.owned.refresh_assignment(&mut self.queue, view, generation)? {
             self.hints.set_wake_for_shard(shard, is_owned);
         }
-        let now = self.state_now();
+        let now = self.state_time_now();
         let reached = |deadline: fn(ShutdownDeadlines) -> Instant| {
             self.shutdown
                 .is_some_and(|shutdown| Instant::now() >= deadline(shutdown))
         };
         let drops_shards = reached(|shutdown| shutdown.drop_shards_at);
         let quiet = reached(|shutdown| shutdown.no_starts_at);
-        self.owned.serve_leaving(&mut self.queue, now, quiet);
+        self.owned
+            .deliver_during_slow_handover(&mut self.queue, now, quiet);
         let launcher = &self.launcher;
         let context = (&launcher.attempts, &launcher.context.replica, &launcher.messages);
         self.owned.propose_release(&self.queue, context);
         if drops_shards {
-            self.owned.stop_all(&mut self.queue);
+            self.owned.stop_delivering(&mut self.queue);
         }
         self.owned.schedule_reread();
         self.owned.load_pending_shards(&mut self.queue, view)?;
         // Use the state's clock as a lower bound for the current time. A newly accepted event is then due even if this
         // node's estimate of the leader's clock is slightly behind.
-        let state_clock = query::clock(view)?;
+        let state_clock = query::cluster_time(view)?;
         for _ in 0..ROUND_STEPS {
-            let lease = self.replica().lease_at(view.applied());
+            let lease = self.replica().lease_for_view_index(view.applied_index());
             if !lease.is_held() {
                 return Ok(RemainingWork::Nothing);
             }
-            let now = lease.state_now().max(state_clock);
+            let now = lease.state_time_now().max(state_clock);
             match self.queue.next_step(now) {
                 None if self.owned.is_loading() => return Ok(RemainingWork::More),
                 None => {
                     return Ok(self
                         .queue
-                        .next_due()
+                        .next_step_time()
                         .map_or(RemainingWork::Nothing, RemainingWork::UntilDue));
                 }
                 Some(QueueStep::Read { queue, from, limit }) => {
@@ -282,17 +285,17 @@ impl DeliveryLoop {
     ) -> Result<(), StoreError> {
         // The shard is being handed over, and the handover is waiting for a long-running attempt of this destination.
         // Start no more deliveries for the destination, because more attempts would only delay the handover.
-        if self.owned.is_leaving(queue.shard) && self.queue.has_slow_attempt(queue, now) {
+        if self.owned.is_release_requested(queue.shard) && self.queue.has_slow_attempt(queue, now) {
             self.queue.hold_destination(queue, row);
             return Ok(());
         }
-        let row = self.choose_row(view, queue, row, now)?;
+        let row = self.choose_delivery_to_start(view, queue, row, now)?;
         match inspect_due_row(view, self.launcher.context.node, queue, row, now)? {
             DueRowStatus::Due(due, epoch) => {
                 let link = match self.links.get_or_open(view, queue, &due.destination, now)? {
-                    OpenLinkResult::Ready(ready) => Ok(ready),
-                    OpenLinkResult::Invalid(invalid) => Err(invalid),
-                    OpenLinkResult::Locked(locked) => {
+                    OpenClientResult::Ready(ready) => Ok(ready),
+                    OpenClientResult::Invalid(invalid) => Err(invalid),
+                    OpenClientResult::Locked(locked) => {
                         error!(tenant = %queue.tenant, destination = %due.destination.id, error = %locked,
                             "cannot decrypt the credential on this node; its deliveries are waiting");
                         // Start no deliveries for the destination until it changes or its shard is reloaded, for
@@ -301,12 +304,12 @@ impl DeliveryLoop {
                         return Ok(());
                     }
                 };
-                self.records_version = self.records_version || query::format(view)? >= FORMAT_V3;
+                self.records_version = self.records_version || query::data_format(view)? >= FORMAT_V3;
                 let is_probing = self.queue.is_probing(queue);
                 let batch = link
                     .as_ref()
                     .map_or(BatchLimits::SINGLE, |ready| ready.link.batch_limits());
-                let rate = usize::try_from(pace_limits(&due.destination.spec).rate).unwrap_or(usize::MAX);
+                let rate = usize::try_from(pacing_limits(&due.destination.spec).rate).unwrap_or(usize::MAX);
                 let batch = match (is_probing, rate) {
                     (true, _) => BatchLimits::SINGLE,
                     (false, 0) => batch,
@@ -327,7 +330,7 @@ impl DeliveryLoop {
                 let Some(batch) = collector.collect(row, *due)? else {
                     return Ok(());
                 };
-                let slots = batch.slot_count();
+                let slots = batch.concurrency_slot_count();
                 let due = batch.due;
                 let spec = due.first().map(|due| &due.destination.spec);
                 // The retry window keeps running while a destination fails. A delivery whose window has ended is
@@ -344,7 +347,7 @@ impl DeliveryLoop {
                 if let Some(spec) = spec
                     && !retry_window_expired
                 {
-                    self.queue.record_sent(queue, due.len(), pace_limits(spec), now);
+                    self.queue.record_sent(queue, due.len(), pacing_limits(spec), now);
                 }
                 self.queue
                     .mark_started(queue, &batch.rows, concurrency, slots, now);
@@ -353,7 +356,7 @@ impl DeliveryLoop {
                     self.queue.rewind_to(queue, row, now);
                 }
                 let rejections = due.iter().map(|due| due.event.id.seq);
-                let rejections = rejections.map(|seq| (seq, self.queue.rejections(queue, seq)));
+                let rejections = rejections.map(|seq| (seq, self.queue.batch_rejections(queue, seq)));
                 let job = AttemptBatch {
                     queue,
                     rejections: rejections
@@ -373,7 +376,7 @@ impl DeliveryLoop {
                     Duration::ZERO
                 };
                 self.launcher
-                    .launch(job, slots, view.applied(), late, self.idle_at);
+                    .launch(job, slots, view.applied_index(), late, self.idle_at);
             }
             DueRowStatus::Gone => self.queue.mark_skipped(queue, now),
             DueRowStatus::Held => self.queue.hold_destination(queue, row),
@@ -384,20 +387,20 @@ impl DeliveryLoop {
 
     /// Chooses the delivery to start. This is normally `row`, which has been due the longest. A failing destination is
     /// probed with single events, and every second probe uses a delivery that was never attempted.
-    fn choose_row(
+    fn choose_delivery_to_start(
         &mut self,
         view: &StateView,
         queue: QueueKey,
         row: ScheduleRow,
         now: Timestamp,
     ) -> Result<ScheduleRow, StoreError> {
-        if !self.queue.should_probe_untried(queue) {
+        if !self.queue.should_probe_with_untried_event(queue) {
             return Ok(row);
         }
-        let untried = query::due::newest_untried(view, queue, now, UNTRIED_ROWS)?;
+        let untried = query::due::newest_unattempted_delivery(view, queue, now, UNTRIED_ROWS)?;
         let untried = untried.filter(|untried| *untried > row && !self.queue.is_unrecorded(queue, untried.1));
         if untried.is_some() {
-            self.queue.put_back(queue, row);
+            self.queue.put_back_row(queue, row);
         }
         Ok(untried.unwrap_or(row))
     }
@@ -413,13 +416,12 @@ impl DeliveryLoop {
             .filter(|(shard, _)| self.owned.is_delivering(*shard))
             .map(|(_, scheduled)| scheduled)
             .sum();
-        let age = self
-            .queue
-            .oldest_due()
-            .map_or(Duration::ZERO, |due| self.state_now().since(due).as_duration());
+        let age = self.queue.earliest_due_time().map_or(Duration::ZERO, |due| {
+            self.state_time_now().since(due).as_duration()
+        });
         let shards = self.owned.count();
         let load = Some(self.load.report(elapsed, ThreadTimes::for_current_thread()));
-        self.replica().report_work(PendingWork {
+        self.replica().report_pending_work(PendingWork {
             depth,
             oldest_due_age: age,
             shards: u32::try_from(shards).unwrap_or(u32::MAX),
@@ -428,7 +430,7 @@ impl DeliveryLoop {
         gauge!(PENDING).set(depth as f64);
         gauge!(OLDEST_PENDING_AGE_SECONDS).set(age.as_secs_f64());
         gauge!(SHARDS_OWNED).set(shards as f64);
-        gauge!(ATTEMPTS_IN_FLIGHT).set(self.queue.in_flight() as f64);
+        gauge!(ATTEMPTS_IN_FLIGHT).set(self.queue.concurrency_slots_in_use() as f64);
         gauge!(UNRECORDED).set(self.queue.unrecorded_count() as f64);
         Ok(())
     }

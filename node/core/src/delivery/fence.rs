@@ -47,7 +47,7 @@ pub(crate) struct FenceGuard {
 impl FenceGuard {
     /// Lets the fence advance while a slow operation runs. Afterwards, the caller must check on a new view that the
     /// attempt may still start.
-    pub(crate) async fn release_during<T>(self, slow: impl Future<Output = T>) -> (Self, T) {
+    pub(crate) async fn release_while_awaiting<T>(self, slow: impl Future<Output = T>) -> (Self, T) {
         let tracker = FenceTracker {
             pending: Arc::clone(&self.pending),
         };

@@ -15,10 +15,10 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio_util::sync::CancellationToken;
 
 use crate::delivery::attempt::{self, AttemptBatch, AttemptContext};
-use crate::delivery::circuit_breaker::ExchangeResult;
+use crate::delivery::circuit_breaker::RequestHealthSignal;
 use crate::delivery::fence::FenceTracker;
 use crate::delivery::load::RequestTiming;
-use crate::delivery::message::{LoopMessage, ReturnedDelivery};
+use crate::delivery::message::{DeliveryToRequeue, LoopMessage};
 use crate::delivery::recorder::{CompletedAttempt, RecorderHandle};
 
 /// The shared handles that are needed to send a request to a destination and record its attempts.
@@ -52,7 +52,7 @@ impl AttemptLauncher {
             messages: self.messages.clone(),
             queue,
             slots,
-            result: ExchangeResult::Unknown,
+            result: RequestHealthSignal::Unknown,
             returned: Vec::new(),
             delivered: 0,
             timing: RequestTiming {
@@ -71,7 +71,7 @@ impl AttemptLauncher {
             tokio::select! {
                 (attempts, returned) = attempt::run_attempts(&context, job, fence_guard) => {
                     guard.returned = returned;
-                    guard.result = classify_exchange(&attempts);
+                    guard.result = health_signal_from_attempts(&attempts);
                     guard.delivered = attempts.iter().filter(|attempt| attempt.outcome == Outcome::Delivered).count();
                     guard.timing.took = started_at.elapsed();
                     // Order: drop the guard first, which tells the delivery loop that the request has ended. The loop
@@ -97,7 +97,7 @@ fn disables_destination(attempt: &Attempt) -> bool {
 /// Uses the attempts of one request to determine whether the destination works. The destination counts as failing only
 /// if every event that was sent failed transiently. Events that expired or were stopped by a script are ignored,
 /// because they were never sent.
-fn classify_exchange(attempts: &[Attempt]) -> ExchangeResult {
+fn health_signal_from_attempts(attempts: &[Attempt]) -> RequestHealthSignal {
     let failures = attempts.iter().map(|attempt| match &attempt.outcome {
         Outcome::Delivered => None,
         Outcome::Failed(failure) => Some(failure),
@@ -108,13 +108,13 @@ fn classify_exchange(attempts: &[Attempt]) -> ExchangeResult {
         })
         .peekable();
     match sent.peek() {
-        None => ExchangeResult::Unknown,
+        None => RequestHealthSignal::Unknown,
         Some(_) => {
             let is_transient = |failure: &Failure| failure.class == FailureClass::Transient;
             if sent.all(|failure| failure.is_some_and(is_transient)) {
-                ExchangeResult::Failed
+                RequestHealthSignal::Failed
             } else {
-                ExchangeResult::Succeeded
+                RequestHealthSignal::Succeeded
             }
         }
     }
@@ -125,10 +125,10 @@ struct RequestEndGuard {
     messages: UnboundedSender<LoopMessage>,
     queue: QueueKey,
     slots: usize,
-    result: ExchangeResult,
+    result: RequestHealthSignal,
     // The deliveries to requeue. The list is empty after a panic, because starting the same deliveries again on this
     // node could repeat the panic.
-    returned: Vec<ReturnedDelivery>,
+    returned: Vec<DeliveryToRequeue>,
     delivered: usize,
     timing: RequestTiming,
 }

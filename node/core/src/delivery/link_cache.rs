@@ -24,38 +24,38 @@ use crate::keyring::{Keyring, SealError};
 const LINKS_MAX: usize = 16_384;
 
 /// The open links by destination.
-pub(crate) struct LinkCache {
+pub(crate) struct DestinationClientCache {
     net: OutboundNetwork,
     pub(super) endpoints: EndpointTable,
     replica: Replica,
     pub(super) keyring: Arc<Keyring>,
-    cached: Mutex<HashMap<QueueKey, CachedLink>>,
+    cached: Mutex<HashMap<QueueKey, CachedDestinationClient>>,
 }
 
-struct CachedLink {
+struct CachedDestinationClient {
     version: u64,
     /// When this entry becomes stale, which is when the first of the destination's previous credentials expires.
     until: Timestamp,
-    opened: OpenLink,
+    opened: OpenDestinationClient,
 }
 
 /// An adapter's handle for sending to a destination, and the destination's tenant.
 #[derive(Clone)]
-pub(crate) struct OpenLink {
+pub(crate) struct OpenDestinationClient {
     pub(crate) link: Arc<dyn DestinationClient>,
     pub(crate) tenant: TenantId,
 }
 
 /// The result of opening a destination's link.
-pub(crate) enum OpenLinkResult {
-    Ready(OpenLink),
+pub(crate) enum OpenClientResult {
+    Ready(OpenDestinationClient),
     /// The adapter in this version of Pushrail rejects the stored settings. The error is recorded with the attempt.
     Invalid(Vec<InvalidField>),
     /// This node cannot decrypt the credential. No attempt starts, and the due deliveries wait.
     Locked(SealError),
 }
 
-impl LinkCache {
+impl DestinationClientCache {
     pub(crate) fn new(
         net: OutboundNetwork,
         endpoints: EndpointTable,
@@ -79,39 +79,43 @@ impl LinkCache {
         queue: QueueKey,
         destination: &Destination,
         now: Timestamp,
-    ) -> Result<OpenLinkResult, StoreError> {
+    ) -> Result<OpenClientResult, StoreError> {
         if let Some(cached) = self.lock().get(&queue)
             && cached.version == destination.version
             && now < cached.until
         {
-            return Ok(OpenLinkResult::Ready(cached.opened.clone()));
+            return Ok(OpenClientResult::Ready(cached.opened.clone()));
         }
         // Look up the tenant, because its id is needed to decrypt the credential.
         let partition = queue.shard.partition();
         let Some(tenant) = config::tenant_by_number(view, partition, queue.tenant)? else {
-            return Ok(OpenLinkResult::Invalid(Vec::new()));
+            return Ok(OpenClientResult::Invalid(Vec::new()));
         };
-        let (spec, previous) = match self.keyring.decrypt_spec(&tenant.id, destination, now) {
+        let (spec, previous) = match self
+            .keyring
+            .decrypt_destination_spec(&tenant.id, destination, now)
+        {
             Ok(plain) => plain,
-            Err(locked) => return Ok(OpenLinkResult::Locked(locked)),
+            Err(locked) => return Ok(OpenClientResult::Locked(locked)),
         };
-        let net = issuer::net_with_tenant_identity(
+        let net = issuer::network_with_tenant_identity(
             &self.net,
             &self.replica,
             &self.keyring,
             (partition, queue.tenant),
         );
-        let net = net.with_observer(self.endpoints.observer(self.replica.clone(), queue, destination));
+        let net =
+            net.with_connection_observer(self.endpoints.observer(self.replica.clone(), queue, destination));
         let link = match registry::open_with_previous_credentials(&spec, &previous, &net) {
             Ok(link) => link,
-            Err(invalid) => return Ok(OpenLinkResult::Invalid(invalid)),
+            Err(invalid) => return Ok(OpenClientResult::Invalid(invalid)),
         };
-        let opened = OpenLink {
+        let opened = OpenDestinationClient {
             link,
             tenant: tenant.id,
         };
         let expiries = destination.previous.iter().map(|previous| previous.until);
-        let cached = CachedLink {
+        let cached = CachedDestinationClient {
             version: destination.version,
             until: expiries
                 .filter(|until| *until > now)
@@ -120,10 +124,10 @@ impl LinkCache {
             opened: opened.clone(),
         };
         self.insert(queue, cached);
-        Ok(OpenLinkResult::Ready(opened))
+        Ok(OpenClientResult::Ready(opened))
     }
 
-    fn insert(&self, queue: QueueKey, link: CachedLink) {
+    fn insert(&self, queue: QueueKey, link: CachedDestinationClient) {
         let mut cached = self.lock();
         if cached.len() >= LINKS_MAX && !cached.contains_key(&queue) {
             // Evict an arbitrary link. Tracking which one is least used is not worth the cost.
@@ -133,7 +137,7 @@ impl LinkCache {
         cached.insert(queue, link);
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<QueueKey, CachedLink>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<QueueKey, CachedDestinationClient>> {
         // Ignore a poisoned lock. Each entry is either complete or absent, so the map stays valid after a panic.
         self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }

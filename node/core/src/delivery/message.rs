@@ -6,7 +6,7 @@ use pushrail_model::attempt::BatchRejection;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::EventSeq;
 
-use crate::delivery::circuit_breaker::ExchangeResult;
+use crate::delivery::circuit_breaker::RequestHealthSignal;
 use crate::delivery::load::RequestTiming;
 use crate::delivery::recorder::RecordedDeliveries;
 
@@ -18,9 +18,9 @@ pub(crate) enum LoopMessage {
         queue: QueueKey,
         /// The number of the node's concurrency slots that the request used.
         slots: usize,
-        result: ExchangeResult,
+        result: RequestHealthSignal,
         /// Deliveries to start again.
-        returned: Vec<ReturnedDelivery>,
+        returned: Vec<DeliveryToRequeue>,
         /// The number of events that the request delivered.
         delivered: usize,
         timing: RequestTiming,
@@ -36,7 +36,7 @@ pub(crate) enum LoopMessage {
 
 /// A delivery to requeue, as if it had never been started.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ReturnedDelivery {
+pub(crate) struct DeliveryToRequeue {
     pub(crate) seq: EventSeq,
     /// The maximum batch size for the delivery's next attempt. It is set if the delivery's batch was rejected.
     pub(crate) batch_max: Option<usize>,
@@ -50,7 +50,7 @@ pub(crate) struct ReturnedDelivery {
     pub(crate) behind: Option<(EventSeq, usize)>,
 }
 
-impl ReturnedDelivery {
+impl DeliveryToRequeue {
     /// Returns a delivery to requeue with no extra limit on the size of its next batch.
     pub(crate) fn new_unsent(seq: EventSeq) -> Self {
         Self {

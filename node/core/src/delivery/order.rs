@@ -13,7 +13,7 @@ use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::verdict::Verdict;
 
 use crate::delivery::batch_reply::reduced_batch_size;
-use crate::delivery::message::ReturnedDelivery;
+use crate::delivery::message::DeliveryToRequeue;
 
 /// Whether the next delivery with the same ordering key may follow this attempt in the same batch.
 ///
@@ -30,10 +30,10 @@ pub(crate) fn unblocks_next_delivery(due: &DueDelivery, attempt: &Attempt) -> bo
 
 /// Returns the attempts to record, in the order of `batch`. If an attempt must not be recorded, because an earlier
 /// event with its ordering key did not succeed, its delivery is added to `returned` instead.
-pub(crate) fn enforce_order(
+pub(crate) fn select_attempts_to_record(
     batch: &[DueDelivery],
     attempts: Vec<Attempt>,
-    returned: &mut Vec<ReturnedDelivery>,
+    returned: &mut Vec<DeliveryToRequeue>,
 ) -> Vec<Attempt> {
     let mut kept = Vec::with_capacity(attempts.len());
     let attempts = attempts
@@ -66,7 +66,7 @@ pub(crate) fn enforce_order(
             None => {
                 let has_followers = last_of_group.get(&Some(group)) != Some(&seq);
                 let solo_retry = has_followers
-                    .then(|| requeue_unbatched(due, &attempt, batch.len()))
+                    .then(|| requeue_alone_instead_of_dead(due, &attempt, batch.len()))
                     .flatten();
                 stopped.insert(
                     group,
@@ -77,16 +77,16 @@ pub(crate) fn enforce_order(
                     None => kept.push(attempt),
                 }
             }
-            Some(_) if unblocks_next => returned.push(ReturnedDelivery::new_unsent(seq)),
-            Some(Some(head)) => returned.push(ReturnedDelivery {
+            Some(_) if unblocks_next => returned.push(DeliveryToRequeue::new_unsent(seq)),
+            Some(Some(head)) => returned.push(DeliveryToRequeue {
                 behind: Some((*head, reduced_batch_size(batch.len()))),
-                ..ReturnedDelivery::new_unsent(seq)
+                ..DeliveryToRequeue::new_unsent(seq)
             }),
             // This delivery is resent without a retry delay, so make its next batch smaller. Otherwise a batch of the
             // same size could fail again immediately, and this could repeat once for every event in the batch.
-            Some(None) => returned.push(ReturnedDelivery {
+            Some(None) => returned.push(DeliveryToRequeue {
                 batch_max: Some(reduced_batch_size(batch.len())),
-                ..ReturnedDelivery::new_unsent(seq)
+                ..DeliveryToRequeue::new_unsent(seq)
             }),
         }
     }
@@ -95,7 +95,11 @@ pub(crate) fn enforce_order(
 
 /// Requeues a delivery to be sent alone instead of becoming a dead letter. This applies if the attempt would make it a
 /// dead letter, but the failure may have been caused by a later event in the batch with the same ordering key.
-fn requeue_unbatched(due: &DueDelivery, attempt: &Attempt, events: usize) -> Option<ReturnedDelivery> {
+fn requeue_alone_instead_of_dead(
+    due: &DueDelivery,
+    attempt: &Attempt,
+    events: usize,
+) -> Option<DeliveryToRequeue> {
     let (Verdict::DeadLetter(_), Outcome::Failed(failure)) = (&attempt.verdict, &attempt.outcome) else {
         return None;
     };
@@ -112,9 +116,9 @@ fn requeue_unbatched(due: &DueDelivery, attempt: &Attempt, events: usize) -> Opt
         failure: failure.clone(),
         observed: attempt.observed.clone(),
     };
-    Some(ReturnedDelivery {
+    Some(DeliveryToRequeue {
         batch_max: Some(1),
         rejection: Some(rejection),
-        ..ReturnedDelivery::new_unsent(seq)
+        ..DeliveryToRequeue::new_unsent(seq)
     })
 }

@@ -69,7 +69,7 @@ struct OutboundMonitor {
 
 impl OutboundMonitor {
     async fn tick(&mut self) -> Result<(), String> {
-        let peers = self.replica.health().peers;
+        let peers = self.replica.cluster_health().peers;
         let failing = peers
             .values()
             .filter(|peer| peer.outbound == OutboundStatus::Failing);
@@ -84,7 +84,7 @@ impl OutboundMonitor {
         let status = self
             .tracker
             .status(self.endpoints.last_connected(), Instant::now());
-        self.replica.report_outbound(status);
+        self.replica.report_outbound_connectivity(status);
         if self.tracker.is_failing() {
             self.track_shards().await?;
         }
@@ -144,7 +144,10 @@ impl OutboundMonitor {
     /// then contains all of this node's failures.
     async fn track_shards(&mut self) -> Result<(), String> {
         let shards = read_state(&self.replica, |view| assignment::list_all(view)).await?;
-        if shards.iter().any(|(_, shard)| shard.owner == self.replica.node()) {
+        if shards
+            .iter()
+            .any(|(_, shard)| shard.owner == self.replica.node_id())
+        {
             self.scope.moved_at = None;
         } else if self.scope.moved_at.is_none() {
             self.scope.moved_at = Some(self.now());
@@ -155,13 +158,13 @@ impl OutboundMonitor {
 
     fn retry_failed_deliveries(&self) {
         self.retries.send_replace(Some(OutboundOutage {
-            node: self.replica.node(),
+            node: self.replica.node_id(),
             since: self.scope.since,
             until: self.now(),
         }));
     }
 
     fn now(&self) -> Timestamp {
-        self.replica.lease().state_now()
+        self.replica.lease().state_time_now()
     }
 }

@@ -109,7 +109,9 @@ pub(super) async fn prepare_batch<'a>(
     for ((index, sealing), output) in indexes.into_iter().zip(outputs) {
         prepared[index] = match output {
             Ok(output) if output.cancel => Err(WithholdReason::Cancelled),
-            Ok(output) => from_transform_output(output, &spec.kind, sealing).ok_or_else(unreadable_error),
+            Ok(output) => {
+                from_transform_output(output, &spec.kind, sealing).ok_or_else(unreadable_payload_error)
+            }
             Err(ScriptError::Unavailable(reason)) => Err(WithholdReason::Unavailable(reason)),
             Err(error) => Err(WithholdReason::TransformFailed(error.to_string())),
         };
@@ -132,12 +134,16 @@ fn from_stored_payload<'a>(
     }
     let sealing = EventEncryption::for_delivery(keyring, due)
         .map_err(|locked| WithholdReason::Unavailable(locked.to_string()))?;
-    let open = |stored| sealing.decode_payload(stored).ok_or_else(unreadable_error);
+    let open = |stored| {
+        sealing
+            .decode_payload(stored)
+            .ok_or_else(unreadable_payload_error)
+    };
     let (body, content_type, overrides) = match &due.transformed {
         None => (&event.payload, event.content_type.clone(), None),
         Some(stored) => {
             let request: TransformedRequest =
-                serde_json::from_slice(&open(&stored.request)?).map_err(|_| unreadable_error())?;
+                serde_json::from_slice(&open(&stored.request)?).map_err(|_| unreadable_payload_error())?;
             let overrides = request
                 .overrides(&due.destination.spec.kind)
                 .map_err(WithholdReason::TransformFailed)?;
@@ -173,6 +179,6 @@ fn from_transform_output<'a>(
     })
 }
 
-pub(super) fn unreadable_error() -> WithholdReason {
+pub(super) fn unreadable_payload_error() -> WithholdReason {
     WithholdReason::Unavailable("the payload cannot be decompressed".to_owned())
 }

@@ -92,7 +92,7 @@ impl OwnedShards {
     }
 
     /// Notes that the owner of any shard and the backlog of any destination may have changed.
-    pub(crate) fn reload_all(&mut self) {
+    pub(crate) fn mark_all_for_reload(&mut self) {
         self.reload = true;
     }
 
@@ -102,7 +102,7 @@ impl OwnedShards {
         // Pause before the next proposal, even if this one failed.
         self.release_at = Instant::now() + RELEASE_PAUSE;
         self.changed
-            .extend(self.shards.leaving_shards().map(|(shard, _)| shard));
+            .extend(self.shards.shards_to_release().map(|(shard, _)| shard));
     }
 
     /// Drops a shard that turned out to belong to another node, and schedules its assignment to be read again.
@@ -129,17 +129,17 @@ impl OwnedShards {
     }
 
     /// Whether the leader wants any shard released.
-    pub(crate) fn has_leaving(&self) -> bool {
+    pub(crate) fn has_shards_to_release(&self) -> bool {
         !self.requested.is_empty()
     }
 
     /// Whether the leader wants this shard released.
-    pub(crate) fn is_leaving(&self, shard: ShardId) -> bool {
-        self.shards.is_leaving(shard)
+    pub(crate) fn is_release_requested(&self, shard: ShardId) -> bool {
+        self.shards.must_release(shard)
     }
 
     /// Stops all deliveries, except in shards whose handover is waiting for a long-running attempt.
-    pub(crate) fn stop_all(&mut self, queue: &mut DeliveryQueue) {
+    pub(crate) fn stop_delivering(&mut self, queue: &mut DeliveryQueue) {
         if self.stopping {
             return;
         }
@@ -147,7 +147,7 @@ impl OwnedShards {
         self.to_load.clear();
         for shard in self
             .shards
-            .all()
+            .owned_shards()
             .filter(|shard| self.shards.is_delivering(*shard))
         {
             queue.drop_shard(shard);
@@ -157,8 +157,13 @@ impl OwnedShards {
     /// Keeps delivering for shards whose handover is waiting for a long-running attempt. Such a shard cannot be
     /// released until the attempt ends, so its other destinations would otherwise stall. If `quiet` is true, these
     /// shards stop delivering too.
-    pub(crate) fn serve_leaving(&mut self, queue: &mut DeliveryQueue, now: Timestamp, quiet: bool) {
-        for (shard, _) in self.shards.leaving_shards() {
+    pub(crate) fn deliver_during_slow_handover(
+        &mut self,
+        queue: &mut DeliveryQueue,
+        now: Timestamp,
+        quiet: bool,
+    ) {
+        for (shard, _) in self.shards.shards_to_release() {
             let Some(requested) = self.requested.get_mut(&shard) else {
                 continue;
             };
@@ -178,8 +183,8 @@ impl OwnedShards {
         }
     }
 
-    fn is_serving(&self, shard: ShardId) -> bool {
-        if self.shards.is_leaving(shard) {
+    fn may_start_deliveries(&self, shard: ShardId) -> bool {
+        if self.shards.must_release(shard) {
             return self
                 .requested
                 .get(&shard)
@@ -211,7 +216,7 @@ impl OwnedShards {
             }
             self.generation = Some(generation);
             self.reload = true;
-            let all: Vec<ShardId> = self.shards.all().collect();
+            let all: Vec<ShardId> = self.shards.owned_shards().collect();
             for shard in all {
                 queue.drop_shard(shard);
                 self.shards.remove(shard);
@@ -221,21 +226,21 @@ impl OwnedShards {
         if self.reload {
             self.reload = false;
             self.changed.clear();
-            let mut lost: BTreeSet<ShardId> = self.shards.all().collect();
+            let mut lost: BTreeSet<ShardId> = self.shards.owned_shards().collect();
             for (shard, ownership) in query::assignment::list_all(view)? {
                 lost.remove(&shard);
                 read.push((shard, ownership.owner == self.node));
-                let change = self.shards.observe(shard, Some(ownership));
+                let change = self.shards.observe_owner(shard, Some(ownership));
                 self.apply_change(queue, shard, change);
             }
             for shard in lost {
-                let change = self.shards.observe(shard, None);
+                let change = self.shards.observe_owner(shard, None);
                 self.apply_change(queue, shard, change);
             }
             self.to_load = self
                 .shards
-                .all()
-                .filter(|shard| self.is_serving(*shard))
+                .owned_shards()
+                .filter(|shard| self.may_start_deliveries(*shard))
                 .collect();
         }
         while let Some(shard) = self.changed.pop_first() {
@@ -244,7 +249,7 @@ impl OwnedShards {
                 shard,
                 ownership.is_some_and(|ownership| ownership.owner == self.node),
             ));
-            let change = self.shards.observe(shard, ownership);
+            let change = self.shards.observe_owner(shard, ownership);
             self.apply_change(queue, shard, change);
         }
         Ok(read)
@@ -282,7 +287,7 @@ impl OwnedShards {
     ) -> Result<(), StoreError> {
         let until = Instant::now() + LOAD_TIME;
         while let Some(shard) = self.to_load.pop_front() {
-            if self.is_serving(shard) {
+            if self.may_start_deliveries(shard) {
                 queue.resume_shard(shard);
                 for (head, due, _) in query::due::queue_heads(view, shard)? {
                     queue.mark_due(head, due);
@@ -304,7 +309,7 @@ impl OwnedShards {
         }
         let shards = u32::try_from(self.shards.delivering_count()).unwrap_or(u32::MAX);
         self.sweep_at = now + SWEEP_TIME / shards.max(1);
-        self.swept = self.shards.next_after(self.swept);
+        self.swept = self.shards.next_delivering_after(self.swept);
         self.to_load.extend(self.swept);
     }
 
@@ -319,7 +324,7 @@ impl OwnedShards {
         }
         let shards: Vec<(ShardId, Epoch)> = self
             .shards
-            .leaving_shards()
+            .shards_to_release()
             .filter(|(shard, _)| queue.unrecorded_in_shard(*shard) == 0)
             .take(RELEASE_MAX)
             .collect();

@@ -16,8 +16,8 @@ use pushrail_model::time::Timestamp;
 
 use crate::delivery::backlog::{Backlog, PartialBatch, READ_AHEAD_MIN, ScheduleRow};
 use crate::delivery::backlog_states::{BacklogState, BacklogStates};
-use crate::delivery::circuit_breaker::{CircuitBreakers, ExchangeResult, PacingLimits};
-use crate::delivery::message::ReturnedDelivery;
+use crate::delivery::circuit_breaker::{CircuitBreakers, PacingLimits, RequestHealthSignal};
+use crate::delivery::message::DeliveryToRequeue;
 use crate::delivery::round_robin::InFlightSlots;
 use crate::delivery::unrecorded::{UnrecordedDeliveries, UnrecordedDelivery};
 
@@ -69,13 +69,13 @@ pub(crate) struct DeliveryQueue {
     now: Timestamp,
     unrecorded: UnrecordedDeliveries,
     read_ahead_total: usize,
-    rejected: HashMap<(QueueKey, EventSeq), RejectedDelivery>,
+    rejected: HashMap<(QueueKey, EventSeq), DeliveryFromRejectedBatch>,
 }
 
 /// A delivery whose batch was rejected because of another event. The entry is kept until the delivery's own attempt is
 /// recorded.
 #[derive(Debug, Default)]
-struct RejectedDelivery {
+struct DeliveryFromRejectedBatch {
     /// The maximum batch size for the delivery's next attempt. The size shrinks with each rejection, until the event
     /// that causes the rejections is sent alone.
     batch_max: Option<usize>,
@@ -117,7 +117,7 @@ impl DeliveryQueue {
         self.read_ahead_total -= backlog.read_ahead_len();
         backlog.mark_due(due);
         self.read_ahead_total += backlog.read_ahead_len();
-        self.update_state(queue, None);
+        self.update_backlog_state(queue, None);
     }
 
     /// Like [`DeliveryQueue::mark_due`], but for a single new row that is due now. If the destination has no backlog,
@@ -130,16 +130,16 @@ impl DeliveryQueue {
         backlog.add_rows(&[row], READ_AHEAD_MIN, row.0);
         self.read_ahead_total += backlog.read_ahead_len();
         self.backlogs.insert(queue, backlog);
-        self.update_state(queue, None);
+        self.update_backlog_state(queue, None);
     }
 
     /// Resumes scheduling for a destination that was changed. If the destination is still paused or disabled, it is
     /// stopped again when its next delivery is checked.
-    pub(crate) fn resume(&mut self, queue: QueueKey) {
+    pub(crate) fn resume_destination(&mut self, queue: QueueKey) {
         self.breakers.reset_failures(queue);
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
             backlog.held = false;
-            self.update_state(queue, None);
+            self.update_backlog_state(queue, None);
         }
     }
 
@@ -151,7 +151,7 @@ impl DeliveryQueue {
             .map(|(queue, _)| queue)
             .collect();
         for queue in held {
-            self.resume(queue);
+            self.resume_destination(queue);
         }
     }
 
@@ -189,15 +189,15 @@ impl DeliveryQueue {
             }
             let queue = self.states.next_ready(&self.in_flight, self.bounds.in_flight)?;
             let backlog = self.backlogs.get_mut(&queue)?;
-            let Some(row) = backlog.pop() else {
-                let (from, requested) = backlog.next_read();
+            let Some(row) = backlog.pop_read_ahead_row() else {
+                let (from, requested) = backlog.next_read_start_and_limit();
                 let spare = READ_AHEAD_TOTAL_TARGET.saturating_sub(self.read_ahead_total);
                 let limit = requested.min(spare.max(READ_AHEAD_MIN));
                 return Some(QueueStep::Read { queue, from, limit });
             };
             self.read_ahead_total -= 1;
-            if self.is_started(queue, row) {
-                self.update_state(queue, Some(now));
+            if self.mark_for_reread_if_started(queue, row) {
+                self.update_backlog_state(queue, Some(now));
                 continue;
             }
             return Some(QueueStep::Start { queue, row });
@@ -205,8 +205,8 @@ impl DeliveryQueue {
     }
 
     /// The earliest time at which [`DeliveryQueue::next_step`] may return a step if nothing else happens.
-    pub(crate) fn next_due(&self) -> Option<Timestamp> {
-        self.states.first_waiting().map(|(due, _)| due)
+    pub(crate) fn next_step_time(&self) -> Option<Timestamp> {
+        self.states.earliest_waiting_backlog().map(|(due, _)| due)
     }
 
     /// Adds the rows that a [`QueueStep::Read`] returned. Fewer than `limit` rows means that there are no more.
@@ -223,7 +223,7 @@ impl DeliveryQueue {
         self.read_ahead_total -= backlog.read_ahead_len();
         backlog.add_rows(rows, limit, now);
         self.read_ahead_total += backlog.read_ahead_len();
-        self.update_state(queue, Some(now));
+        self.update_backlog_state(queue, Some(now));
     }
 
     /// Notes that a [`QueueStep::Start`] sent all these rows in one request. The destination allows `concurrency`
@@ -246,7 +246,7 @@ impl DeliveryQueue {
         }
         self.in_flight.add(queue, concurrency, slots);
         self.states.mark_served(queue);
-        self.update_state(queue, Some(now));
+        self.update_backlog_state(queue, Some(now));
     }
 
     /// Notes that `followers` were sent before they were due, in the same batch as an earlier delivery with the same
@@ -268,7 +268,7 @@ impl DeliveryQueue {
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
             self.read_ahead_total -= backlog.read_ahead_len();
             backlog.wait_for_batch(partial_batch, until);
-            self.update_state(queue, Some(now));
+            self.update_backlog_state(queue, Some(now));
         }
     }
 
@@ -280,7 +280,7 @@ impl DeliveryQueue {
     /// Returns the size of the largest batch that this delivery may be part of. Three things limit the size: the
     /// destination's batch limit (`batch`), earlier rejections of batches that contained the delivery, and how many
     /// more unrecorded deliveries are allowed.
-    pub(crate) fn batch_max(&self, queue: QueueKey, seq: EventSeq, batch: usize) -> usize {
+    pub(crate) fn batch_size_max(&self, queue: QueueKey, seq: EventSeq, batch: usize) -> usize {
         let rejected = self.rejected.get(&(queue, seq));
         let narrowed = rejected.and_then(|rejected| rejected.batch_max).unwrap_or(batch);
         let capacity = self.bounds.unrecorded.saturating_sub(self.unrecorded.count());
@@ -288,7 +288,7 @@ impl DeliveryQueue {
     }
 
     /// Returns the rejections of the batches that contained this delivery, to be recorded with its next attempt.
-    pub(crate) fn rejections(&self, queue: QueueKey, seq: EventSeq) -> Vec<BatchRejection> {
+    pub(crate) fn batch_rejections(&self, queue: QueueKey, seq: EventSeq) -> Vec<BatchRejection> {
         let rejected = self.rejected.get(&(queue, seq));
         rejected
             .map(|rejected| rejected.rejections.clone())
@@ -302,13 +302,13 @@ impl DeliveryQueue {
 
     /// Whether a row's delivery has started and is not recorded yet. If so, this also arranges for the row to be read
     /// again after the attempt is recorded.
-    pub(crate) fn is_started(&mut self, queue: QueueKey, row: ScheduleRow) -> bool {
-        self.unrecorded.mark_seen_again(queue, row.1, row.0)
+    pub(crate) fn mark_for_reread_if_started(&mut self, queue: QueueKey, row: ScheduleRow) -> bool {
+        self.unrecorded.mark_for_reread_if_started(queue, row.1, row.0)
     }
 
     /// Notes that a [`QueueStep::Start`] found nothing to start: the row is gone or has another due time.
     pub(crate) fn mark_skipped(&mut self, queue: QueueKey, now: Timestamp) {
-        self.update_state(queue, Some(now));
+        self.update_backlog_state(queue, Some(now));
     }
 
     /// Puts back a row that a [`QueueStep::Start`] could not start, and stops starting deliveries for its destination.
@@ -317,21 +317,21 @@ impl DeliveryQueue {
     /// - This node cannot decrypt the destination's credential.
     /// - The destination has a long-running attempt while its shard is being handed over.
     pub(crate) fn hold_destination(&mut self, queue: QueueKey, row: ScheduleRow) {
-        self.put_back(queue, row);
+        self.put_back_row(queue, row);
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
             backlog.held = true;
-            self.update_state(queue, None);
+            self.update_backlog_state(queue, None);
         }
     }
 
     /// Moves the cursor back to a row that [`DeliveryQueue::mark_started`] skipped.
     pub(crate) fn rewind_to(&mut self, queue: QueueKey, row: ScheduleRow, now: Timestamp) {
-        self.put_back(queue, row);
-        self.update_state(queue, Some(now));
+        self.put_back_row(queue, row);
+        self.update_backlog_state(queue, Some(now));
     }
 
     /// Puts the row of a [`QueueStep::Start`] back, so that it is read again later.
-    pub(crate) fn put_back(&mut self, queue: QueueKey, row: ScheduleRow) {
+    pub(crate) fn put_back_row(&mut self, queue: QueueKey, row: ScheduleRow) {
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
             self.read_ahead_total -= backlog.read_ahead_len();
             backlog.rewind(row);
@@ -344,8 +344,8 @@ impl DeliveryQueue {
     }
 
     /// Whether a destination's next probe should be an event that was never attempted.
-    pub(crate) fn should_probe_untried(&self, queue: QueueKey) -> bool {
-        self.breakers.should_probe_untried(queue)
+    pub(crate) fn should_probe_with_untried_event(&self, queue: QueueKey) -> bool {
+        self.breakers.should_probe_with_untried_event(queue)
     }
 
     /// Notes that a [`QueueStep::Start`] is about to send `events` events to a destination with these limits. Call this
@@ -366,17 +366,17 @@ impl DeliveryQueue {
         &mut self,
         queue: QueueKey,
         slots: usize,
-        result: ExchangeResult,
+        result: RequestHealthSignal,
         now: Timestamp,
     ) {
         self.in_flight.remove(queue, slots);
         self.breakers.record_result(queue, result, now);
-        self.update_state(queue, Some(now));
+        self.update_backlog_state(queue, Some(now));
     }
 
     /// Requeues a delivery that was not sent, or that failed because of another event in its batch. In the second case,
     /// its next batch may be smaller.
-    pub(crate) fn requeue(&mut self, queue: QueueKey, returned: ReturnedDelivery) {
+    pub(crate) fn requeue(&mut self, queue: QueueKey, returned: DeliveryToRequeue) {
         if let Some(batch_max) = returned.batch_max {
             let before = self.rejected.entry((queue, returned.seq)).or_default();
             before.batch_max = Some(batch_max);
@@ -438,28 +438,28 @@ impl DeliveryQueue {
     }
 
     /// The number of the node's concurrency slots that attempts in flight are using.
-    pub(crate) fn in_flight(&self) -> usize {
+    pub(crate) fn concurrency_slots_in_use(&self) -> usize {
         self.in_flight.total()
     }
 
     /// Returns the earliest due time of a delivery that has not started. Destinations that are held (for example,
     /// paused) are ignored.
-    pub(crate) fn oldest_due(&self) -> Option<Timestamp> {
+    pub(crate) fn earliest_due_time(&self) -> Option<Timestamp> {
         self.states.earliest_due_time()
     }
 
     fn wake_due_backlogs(&mut self, now: Timestamp) {
-        while let Some((due, queue)) = self.states.first_waiting() {
+        while let Some((due, queue)) = self.states.earliest_waiting_backlog() {
             if due > now {
                 return;
             }
-            self.update_state(queue, Some(now));
+            self.update_backlog_state(queue, Some(now));
         }
     }
 
     /// Updates a backlog's state after a change. If `now` is `None`, a ready backlog stays ready, so that its
     /// destination keeps its position in the round-robin order even if hints arrive frequently.
-    fn update_state(&mut self, queue: QueueKey, now: Option<Timestamp>) {
+    fn update_backlog_state(&mut self, queue: QueueKey, now: Option<Timestamp>) {
         let Some(backlog) = self.backlogs.get(&queue) else {
             return;
         };
@@ -473,7 +473,7 @@ impl DeliveryQueue {
         let allowed_at = self.breakers.next_allowed_at(queue);
         if let Some(due) = head
             && allowed_at > now.unwrap_or(self.now)
-            && !self.in_flight.is_full(queue)
+            && !self.in_flight.is_destination_at_limit(queue)
         {
             let wake_at = allowed_at.max(due);
             self.states
@@ -486,7 +486,7 @@ impl DeliveryQueue {
         };
         let state = match head {
             None => BacklogState::Idle,
-            Some(_) if self.in_flight.is_full(queue) => BacklogState::Full,
+            Some(_) if self.in_flight.is_destination_at_limit(queue) => BacklogState::Full,
             Some(due) if backlog.read_ahead_len() > 0 || is_due(due) => BacklogState::Ready,
             Some(_) => BacklogState::Waiting,
         };

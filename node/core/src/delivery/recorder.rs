@@ -104,7 +104,7 @@ async fn run(
             let replica = replica.clone();
             proposing.spawn(async move { (urgency, propose_with_retry(&replica, attempts, urgency).await) });
         }
-        let due = pending.next_due();
+        let due = pending.next_proposal_time();
         tokio::select! {
             input = inbox.recv(), if is_open => match input {
                 Some(RecorderInput::Attempts(mut attempts, urgency)) => {
@@ -175,18 +175,18 @@ impl PendingAttempts {
         }
     }
 
-    fn next_due(&self) -> Option<Instant> {
+    fn next_proposal_time(&self) -> Option<Instant> {
         self.others_due.filter(|_| self.others_in_flight < PROPOSALS_MAX)
     }
 
     fn next_proposal(&mut self, now: Instant) -> Option<(Vec<CompletedAttempt>, ProposalUrgency)> {
         if !self.is_proposing_urgent && (self.needs_flush || !self.urgent.is_empty()) {
             (self.is_proposing_urgent, self.needs_flush) = (true, false);
-            return Some((take_proposal(&mut self.urgent), ProposalUrgency::Now));
+            return Some((take_attempts_for_proposal(&mut self.urgent), ProposalUrgency::Now));
         }
-        self.next_due()
+        self.next_proposal_time()
             .filter(|due| *due <= now || self.others.len() >= PROPOSAL_ATTEMPTS_MAX)?;
-        let attempts = take_proposal(&mut self.others);
+        let attempts = take_attempts_for_proposal(&mut self.others);
         self.others_due.take_if(|_| self.others.is_empty());
         self.others_in_flight += 1;
         Some((attempts, ProposalUrgency::CanWait))
@@ -201,7 +201,7 @@ impl PendingAttempts {
 }
 
 /// Removes and returns as many attempts as fit in one proposal.
-fn take_proposal(waiting: &mut VecDeque<CompletedAttempt>) -> Vec<CompletedAttempt> {
+fn take_attempts_for_proposal(waiting: &mut VecDeque<CompletedAttempt>) -> Vec<CompletedAttempt> {
     let mut bytes = 0;
     let mut taken = Vec::new();
     while let Some(completed) = waiting.front() {

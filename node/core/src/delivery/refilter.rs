@@ -18,18 +18,18 @@ use pushrail_raft::replica::Replica;
 use pushrail_scripts::{ScriptError, ScriptEvent, ScriptRunner};
 
 use crate::delivery::encryption::EventEncryption;
-use crate::delivery::outgoing::{WithholdReason, unreadable_error};
+use crate::delivery::outgoing::{WithholdReason, unreadable_payload_error};
 use crate::keyring::Keyring;
 use crate::transform;
 
 /// Whether an attempt of this delivery runs the filters.
-pub(super) fn is_needed(due: &DueDelivery) -> bool {
+pub(super) fn needs_refilter(due: &DueDelivery) -> bool {
     due.delivery.filtering == FilteringState::Pending
         && due.event.new.filter_error(due.destination.number).is_some()
 }
 
 /// Returns the deliveries that must not be sent, each with its index in `batch` and the reason.
-pub(super) async fn find_withheld(
+pub(super) async fn find_deliveries_to_withhold(
     (replica, scripts, keyring): (&Replica, &ScriptRunner, &Keyring),
     tenant: &str,
     queue: QueueKey,
@@ -40,7 +40,7 @@ pub(super) async fn find_withheld(
     let mut withheld = Vec::new();
     let mut indexes = Vec::new();
     let mut events = Vec::new();
-    for (index, due) in batch.iter().enumerate().filter(|(_, due)| is_needed(due)) {
+    for (index, due) in batch.iter().enumerate().filter(|(_, due)| needs_refilter(due)) {
         let Ok(Ok(routes)) = &routes else {
             withheld.push((
                 index,
@@ -65,7 +65,7 @@ pub(super) async fn find_withheld(
         }
         match to_script_event(keyring, due) {
             Ok(event) => {
-                indexes.push((index, due.event.new.payload.is_sealed()));
+                indexes.push((index, due.event.new.payload.is_encrypted()));
                 events.push((event, filters));
             }
             Err(reason) => withheld.push((index, reason)),
@@ -120,7 +120,7 @@ fn to_script_event(keyring: &Keyring, due: &DueDelivery) -> Result<ScriptEvent, 
         .map_err(|locked| WithholdReason::Unavailable(locked.to_string()))?;
     let payload = sealing
         .decode_payload(&due.event.new.payload)
-        .ok_or_else(unreadable_error)?;
+        .ok_or_else(unreadable_payload_error)?;
     Ok(ScriptEvent {
         id: String::new(),
         ..transform::to_script_event(&due.event, payload)

@@ -70,7 +70,7 @@ impl InFlightSlots {
 
     /// Whether a destination has reached its concurrency limit. The limit is stored only while the destination has a
     /// request in flight. That is enough, because an idle destination can always start one request.
-    pub(crate) fn is_full(&self, queue: QueueKey) -> bool {
+    pub(crate) fn is_destination_at_limit(&self, queue: QueueKey) -> bool {
         self.destinations
             .get(&queue)
             .is_some_and(|destination| destination.in_flight >= destination.concurrency)

@@ -10,7 +10,7 @@ use crate::delivery::attempt::{AttemptBatch, AttemptContext};
 
 /// Whether any of these deliveries has failed with an unknown error twice in a row: just now, and in its previous
 /// attempt or batch.
-pub(super) async fn is_repeated(
+pub(super) async fn has_repeated_unknown_error(
     context: &AttemptContext,
     job: &AttemptBatch,
     failed: &[&DueDelivery],

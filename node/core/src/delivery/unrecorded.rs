@@ -73,7 +73,12 @@ impl UnrecordedDeliveries {
 
     /// Notes that the queue has read a row of this delivery. Returns `true` if the delivery has already started and is
     /// not recorded yet, in which case it must not be started again.
-    pub(crate) fn mark_seen_again(&mut self, queue: QueueKey, seq: EventSeq, due: Timestamp) -> bool {
+    pub(crate) fn mark_for_reread_if_started(
+        &mut self,
+        queue: QueueKey,
+        seq: EventSeq,
+        due: Timestamp,
+    ) -> bool {
         match self.all.get_mut(&(queue, seq)) {
             Some(delivery) => {
                 delivery.seen_again = Some(due);

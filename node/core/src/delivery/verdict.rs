@@ -46,7 +46,7 @@ pub(crate) fn decide(outcome: &Outcome, input: &VerdictInput<'_>) -> Verdict {
 
 fn decide_retry(failure: &Failure, input: &VerdictInput<'_>) -> Verdict {
     let policy = input.policy;
-    let Some(delay) = policy.delay(input.number, input.jitter) else {
+    let Some(delay) = policy.delay_after_attempt(input.number, input.jitter) else {
         return Verdict::DeadLetter(DeathReason::AttemptsExhausted);
     };
     let remaining = Span(policy.window.0.saturating_sub(input.window_used.0));
@@ -82,7 +82,7 @@ pub(crate) fn is_retry_window_over(due: &DueDelivery, now: Timestamp) -> bool {
 /// paused or disabled.
 pub(crate) fn retry_window_used(delivery: &Delivery, destination: &Destination, now: Timestamp) -> Span {
     let held = destination
-        .total_held_time(now)
+        .total_paused_or_disabled_time(now)
         .0
         .saturating_sub(delivery.held_before.0);
     Span(now.since(delivery.first_due).0.saturating_sub(held))

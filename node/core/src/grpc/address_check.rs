@@ -104,7 +104,7 @@ async fn node_at_client_address(address: &str) -> Result<NodeId, String> {
 async fn node_at_http_address(address: &str) -> Result<NodeId, String> {
     let until = Instant::now() + PROBE_TIME;
     loop {
-        let probe = timeout(ATTEMPT_TIME, probe_http(address)).await;
+        let probe = timeout(ATTEMPT_TIME, fetch_node_id_from_healthz(address)).await;
         match probe.unwrap_or_else(|_| Err(format!("no response within {} ms", ATTEMPT_TIME.as_millis()))) {
             Ok(found) => return found,
             Err(_) if Instant::now() + RETRY_DELAY < until => sleep(RETRY_DELAY).await,
@@ -115,7 +115,7 @@ async fn node_at_http_address(address: &str) -> Result<NodeId, String> {
 
 /// Requests `/healthz` once, and returns the id of the node that responded. The outer error may be transient and is
 /// worth retrying. The inner error is permanent.
-async fn probe_http(address: &str) -> Result<Result<NodeId, String>, String> {
+async fn fetch_node_id_from_healthz(address: &str) -> Result<Result<NodeId, String>, String> {
     let stream = TcpStream::connect(address)
         .await
         .map_err(|error| error.to_string())?;

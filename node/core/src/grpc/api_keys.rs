@@ -15,7 +15,7 @@ use crate::auth::{AuthGuard, Caller};
 use crate::convert;
 use crate::grpc::page::PageRequest;
 use crate::grpc::portal_link;
-use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_result_to_response};
 use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
 use crate::operations::parse;
@@ -32,7 +32,7 @@ impl api_keys_server::ApiKeys for ApiKeysService {
     async fn create(&self, request: Request<CreateApiKeyRequest>) -> RpcResult<CreateApiKeyResponse> {
         // Report errors as for a write without a request id, so that they tell the caller that a retry is not safe. A
         // retry would generate another secret.
-        let call = WriteCall::new(&self.operations, request)?.keyed(|_| "");
+        let call = WriteCall::new(&self.operations, request)?.idempotent_if_request_id_set(|_| "");
         call.run(|operations, request, actor, deadline| async move {
             let created = operations.create_api_key(request, actor, deadline);
             let (key, secret, token) = created.await?;
@@ -46,11 +46,11 @@ impl api_keys_server::ApiKeys for ApiKeysService {
     }
 
     async fn get(&self, request: Request<GetApiKeyRequest>) -> RpcResult<GetApiKeyResponse> {
-        read_response(self.find_key(request.into_inner()).await)
+        read_result_to_response(self.find_key(request.into_inner()).await)
     }
 
     async fn list(&self, request: Request<ListApiKeysRequest>) -> RpcResult<ListApiKeysResponse> {
-        read_response(self.list_page(request.into_inner()).await)
+        read_result_to_response(self.list_page(request.into_inner()).await)
     }
 
     async fn revoke(&self, request: Request<RevokeApiKeyRequest>) -> RpcResult<RevokeApiKeyResponse> {
@@ -67,7 +67,7 @@ impl api_keys_server::ApiKeys for ApiKeysService {
     }
 
     async fn list_denied(&self, request: Request<ListDeniedRequest>) -> RpcResult<ListDeniedResponse> {
-        read_response(self.list_denied_page(request.into_inner()).await)
+        read_result_to_response(self.list_denied_requests_page(request.into_inner()).await)
     }
 
     async fn create_portal_link(
@@ -81,7 +81,7 @@ impl api_keys_server::ApiKeys for ApiKeysService {
             caller.as_ref(),
             request.into_inner(),
         );
-        read_response(link.await)
+        read_result_to_response(link.await)
     }
 }
 
@@ -100,7 +100,7 @@ impl ApiKeysService {
         let queried = self
             .operations
             .query(freshness, move |view| {
-                Ok((api_keys::find(view, &id)?, query::clock(view)?))
+                Ok((api_keys::find(view, &id)?, query::cluster_time(view)?))
             })
             .await?;
         let (key, now) = queried.value;
@@ -120,7 +120,7 @@ impl ApiKeysService {
         let queried = self
             .operations
             .query(freshness, |view| {
-                Ok((api_keys::list_all(view)?, query::clock(view)?))
+                Ok((api_keys::list_all(view)?, query::cluster_time(view)?))
             })
             .await?;
         let (keys, now) = queried.value;
@@ -140,7 +140,10 @@ impl ApiKeysService {
         })
     }
 
-    async fn list_denied_page(&self, request: ListDeniedRequest) -> Result<ListDeniedResponse, ApiError> {
+    async fn list_denied_requests_page(
+        &self,
+        request: ListDeniedRequest,
+    ) -> Result<ListDeniedResponse, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let page_request = PageRequest::parse(request.page_size, &request.page_token, &["denied requests"])?;
         let rows = page_request.rows;
@@ -148,8 +151,8 @@ impl ApiKeysService {
         let queried = self
             .operations
             .query(freshness, move |view| {
-                let now = query::clock(view)?;
-                api_keys::list_denied(view, now, after.as_deref(), rows + 1)
+                let now = query::cluster_time(view)?;
+                api_keys::list_denied_requests(view, now, after.as_deref(), rows + 1)
             })
             .await?;
         let found = queried.value;

@@ -22,7 +22,7 @@ use tonic::Request;
 use crate::convert;
 use crate::grpc::page::{PageRequest, read_page};
 use crate::grpc::request_heads::RequestReconstructor;
-use crate::grpc::rpc::{RpcResult, read_response};
+use crate::grpc::rpc::{RpcResult, read_result_to_response};
 use crate::grpc::{deadline, filter, service};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
@@ -37,13 +37,14 @@ service!(
 impl attempts_server::Attempts for AttemptsService {
     async fn list(&self, request: Request<ListAttemptsRequest>) -> RpcResult<ListAttemptsResponse> {
         let listed = if request.get_ref().by_record {
-            let wait = recorded::parse_wait(request.get_ref()).map_err(status::from_read_error)?;
-            let until = deadline::deadline_within(&request, wait);
-            recorded::list(&self.operations, request.get_ref(), until).await
+            let wait =
+                recorded::parse_long_poll_timeout(request.get_ref()).map_err(status::from_read_error)?;
+            let until = deadline::call_deadline_with_timeout(&request, wait);
+            recorded::list_or_wait_for_attempts(&self.operations, request.get_ref(), until).await
         } else {
             self.list_page(request.into_inner()).await
         };
-        read_response(listed)
+        read_result_to_response(listed)
     }
 }
 
@@ -127,7 +128,7 @@ fn parse_page_request(request: &ListAttemptsRequest) -> Result<PageRequest, ApiE
         wait: None,
         ..request.clone()
     };
-    PageRequest::parse_for_message(request.page_size, &request.page_token, "attempts", &filter)
+    PageRequest::parse_for_list_request(request.page_size, &request.page_token, "attempts", &filter)
 }
 
 fn parse_outcome(number: i32) -> Result<Option<OutcomeKind>, ApiError> {
@@ -171,7 +172,7 @@ impl AttemptsQuery {
     ) -> Result<AttemptsQueryResult, StoreError> {
         let mut filter = self.filter.clone();
         if let Some(id) = &self.destination {
-            let Some(destination) = config::last_destination(view, tenant, id)? else {
+            let Some(destination) = config::current_or_removed_destination(view, tenant, id)? else {
                 return Ok(AttemptsQueryResult::NoDestination);
             };
             filter.destination = Some(destination.number);
@@ -323,7 +324,8 @@ mod tests {
 
         state.time = state.time.plus(limits::EVENT_RETENTION).plus(Span::DAY);
         let retentions = upkeep::tenant_retentions(&state.store).unwrap();
-        let expired = upkeep::events::find_expired(&state.store, &retentions[0], state.time).unwrap();
+        let expired =
+            upkeep::events::plan_expired_event_drop(&state.store, &retentions[0], state.time).unwrap();
         state.apply_command(Command::DropEvents(expired.unwrap()));
         state.apply_command(Command::RemoveDestination(RemoveDestination {
             tenant: "acme".parse().unwrap(),

@@ -34,7 +34,7 @@ pub(super) fn request_actor<T>(operations: &ApiOperations, request: &Request<T>)
         address: request
             .remote_addr()
             .map_or_else(String::new, |address| address.to_string()),
-        received_by: operations.replica().node(),
+        received_by: operations.replica().node_id(),
     })
 }
 
@@ -53,14 +53,14 @@ pub(super) fn tenant_scope<T>(request: &Request<T>) -> Option<TenantId> {
 
 /// If the caller is limited to one tenant, makes the request id specific to that tenant. The id then cannot collide
 /// with one that a deleted tenant of the same name used.
-pub(super) fn into_scoped_message<T>(
+pub(super) fn scope_request_id_to_tenant<T>(
     operations: &ApiOperations,
     mut request: Request<T>,
     request_id: impl FnOnce(&mut T) -> &mut String,
 ) -> Result<Request<T>, ApiError> {
     if let Some(tenant) = tenant_scope(&request) {
         let request_id = request_id(request.get_mut());
-        name_reuse::scope_request_id(&operations.replica().view(), &tenant, request_id)?;
+        name_reuse::scope_request_id_to_tenant(&operations.replica().view(), &tenant, request_id)?;
     }
     Ok(request)
 }

@@ -18,7 +18,7 @@ use tonic::Request;
 
 use crate::convert;
 use crate::grpc::page::{PAGE_BYTES_TARGET, PageRequest};
-use crate::grpc::rpc::{RpcResult, read_response};
+use crate::grpc::rpc::{RpcResult, read_result_to_response};
 use crate::grpc::{caller, service};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
@@ -34,7 +34,7 @@ impl changes_server::Changes for ChangesService {
     async fn list(&self, request: Request<ListChangesRequest>) -> RpcResult<ListChangesResponse> {
         let own_tenant = caller::tenant_scope(&request);
         let can_view_cluster = caller::can_view_cluster(&request);
-        read_response(
+        read_result_to_response(
             self.list_page(request.into_inner(), own_tenant, can_view_cluster)
                 .await,
         )
@@ -96,9 +96,9 @@ impl ChangesService {
             ..change_to_proto(id, change, hash_key)
         };
         let query = move |view: &dyn pushrail_machine::store::StoreReader| {
-            let hash_key = query::cluster(view)?.map_or(0, |row| row.hash_key);
+            let hash_key = query::cluster_identity(view)?.map_or(0, |row| row.hash_key);
             let keep = |change: &Change| {
-                (can_view_cluster || change.details.tenant != TenantId::none())
+                (can_view_cluster || change.details.tenant != TenantId::cluster_scope())
                     && matches_filter(&request, change)
             };
             let mut count = 0;
@@ -120,7 +120,7 @@ impl ChangesService {
             change_filter.since = change_filter.since.max(tenant.created);
             change_filter.until = change_filter.until.max(change_filter.since);
             let mut page = changes::list(view, &change_filter, after.as_deref(), keep, full)?;
-            page.rows = name_reuse::retain_own_changes(view, &tenant, page.rows)?;
+            page.rows = name_reuse::exclude_deleted_tenant_changes(view, &tenant, page.rows)?;
             Ok(Ok((page, hash_key)))
         };
         let queried = self.operations.query(freshness, query).await?;
@@ -142,7 +142,7 @@ impl ChangesService {
 }
 
 fn matches_filter(request: &ListChangesRequest, change: &Change) -> bool {
-    let (destination, route) = changed_objects(change);
+    let (destination, route) = changed_destination_and_route(change);
     // If an API key was used, the name starts with the key's id, as in `backend/ann@host`.
     let key = change.actor.name.split('/').next();
     (request.actor.is_empty() || request.actor == change.actor.name || key == Some(&request.actor))
@@ -151,7 +151,7 @@ fn matches_filter(request: &ListChangesRequest, change: &Change) -> bool {
 }
 
 /// Returns the ids of the destination and the route that a change affected. At least one of the two is empty.
-fn changed_objects(change: &Change) -> (&str, &str) {
+fn changed_destination_and_route(change: &Change) -> (&str, &str) {
     let object = change.details.object.as_str();
     match change.details.action {
         Action::TenantCreated
@@ -198,7 +198,7 @@ fn changed_objects(change: &Change) -> (&str, &str) {
 
 /// Returns the node id of the member that a change affected (0 if none), and the id of the API key that it affected
 /// (empty if none).
-fn changed_cluster_objects(change: &Change) -> (u64, String) {
+fn changed_member_and_api_key(change: &Change) -> (u64, String) {
     let object = &change.details.object;
     // A change without a tenant has a node id as its object only if it is a change to the cluster's membership.
     if matches!(
@@ -206,7 +206,7 @@ fn changed_cluster_objects(change: &Change) -> (u64, String) {
         Action::ApiKeyCreated | Action::ApiKeyRevoked
     ) {
         (0, object.clone())
-    } else if change.details.tenant == TenantId::none() && changed_event_type(change).is_empty() {
+    } else if change.details.tenant == TenantId::cluster_scope() && changed_event_type(change).is_empty() {
         (object.parse().unwrap_or_default(), String::new())
     } else {
         (0, String::new())
@@ -273,7 +273,7 @@ fn action_to_proto(fact: Action) -> ChangeFact {
 /// The tag must not reveal the request id, because anyone who repeated the request with that id would get the
 /// credential from the original response. A short id could be guessed from a plain hash, so the tag is an HMAC with the
 /// cluster's key.
-fn request_tag(change: &Change, hash_key: u64) -> String {
+fn request_correlation_tag(change: &Change, hash_key: u64) -> String {
     if change.request_id.is_empty() {
         return String::new();
     }
@@ -286,8 +286,8 @@ fn request_tag(change: &Change, hash_key: u64) -> String {
 }
 
 fn change_to_proto(id: ChangeId, change: &Change, hash_key: u64) -> v1::Change {
-    let (destination, route) = changed_objects(change);
-    let (node, api_key) = changed_cluster_objects(change);
+    let (destination, route) = changed_destination_and_route(change);
+    let (node, api_key) = changed_member_and_api_key(change);
     let details = &change.details;
     v1::Change {
         change: id.to_string(),
@@ -306,7 +306,7 @@ fn change_to_proto(id: ChangeId, change: &Change, hash_key: u64) -> v1::Change {
         deliveries_touched: details.count,
         deliveries: details.deliveries.iter().map(ToString::to_string).collect(),
         job: details.job.map_or_else(String::new, |job| JobId(job).to_string()),
-        request: request_tag(change, hash_key),
+        request: request_correlation_tag(change, hash_key),
         node,
         api_key,
         event_type: changed_event_type(change).to_owned(),
@@ -376,7 +376,8 @@ mod tests {
             .unwrap()
             .rows;
 
-        let own = name_reuse::retain_own_changes(&state.store, &state.tenant(), all.clone()).unwrap();
+        let own =
+            name_reuse::exclude_deleted_tenant_changes(&state.store, &state.tenant(), all.clone()).unwrap();
 
         assert_eq!(all[1].1.details.action, Action::DeliveriesCancelled);
         assert_eq!(own, all[..1]);

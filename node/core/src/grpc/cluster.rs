@@ -27,7 +27,7 @@ use tonic::{Request, Response, Status};
 use crate::convert;
 use crate::grpc::cluster::member_fields::{validate_initial_members, validate_member};
 use crate::grpc::cluster::member_health::{fault_to_proto, health_to_proto};
-use crate::grpc::rpc::{RpcResult, read_response, write_response};
+use crate::grpc::rpc::{RpcResult, read_result_to_response, write_result_to_response};
 use crate::grpc::{address_check, caller, format, membership, service};
 use crate::operations::error::{ApiError, read_back_error};
 use crate::operations::status;
@@ -48,19 +48,19 @@ service!(
 #[tonic::async_trait]
 impl cluster_server::Cluster for ClusterService {
     async fn init(&self, request: Request<InitClusterRequest>) -> RpcResult<InitClusterResponse> {
-        write_response(self.form_cluster(request.into_inner()).await)
+        write_result_to_response(self.form_cluster(request.into_inner()).await)
     }
 
     async fn status(&self, _: Request<ClusterStatusRequest>) -> RpcResult<ClusterStatusResponse> {
-        read_response(tokio::select! {
+        read_result_to_response(tokio::select! {
             biased;
             status = self.cluster_status() => status,
-            error = self.wait_for_stalled_disk() => Err(error),
+            error = self.fail_when_disk_stalls() => Err(error),
         })
     }
 
     async fn raise_format(&self, _: Request<RaiseFormatRequest>) -> RpcResult<RaiseFormatResponse> {
-        write_response(format::raise(&self.operations).await)
+        write_result_to_response(format::raise_data_format(&self.operations).await)
     }
 
     async fn add_member(&self, request: Request<AddMemberRequest>) -> RpcResult<AddMemberResponse> {
@@ -115,41 +115,41 @@ impl ClusterService {
     ) -> Result<String, Status> {
         let actor = caller::request_actor(&self.operations, &request).map_err(status::from_write_error)?;
         let change = change(request.into_inner()).map_err(status::from_write_error)?;
-        let changed = Box::pin(membership::change(&self.operations, change, actor));
+        let changed = Box::pin(membership::change_members(&self.operations, change, actor));
         changed.await.map_err(status::from_write_error)
     }
 
     async fn form_cluster(&self, request: InitClusterRequest) -> Result<InitClusterResponse, ApiError> {
         let replica = self.operations.replica();
-        let members = validate_initial_members(&request.members, replica.node())?;
+        let members = validate_initial_members(&request.members, replica.node_id())?;
         if !replica.status().initialised {
             let wrong_addresses = address_check::find_wrong_addresses(&members).await;
             if !wrong_addresses.is_empty() {
                 return Err(ApiError::MembersIneligible(wrong_addresses));
             }
         }
-        replica.init(members).await.map_err(map_init_error)?;
+        replica.init_cluster(members).await.map_err(map_init_error)?;
         // The cluster has been formed at this point, so any later error must say that the change was applied.
         let view = replica.view();
-        let row = query::cluster(&view).map_err(|error| read_back_error(error.into()))?;
+        let row = query::cluster_identity(&view).map_err(|error| read_back_error(error.into()))?;
         let row = row.ok_or(ApiError::ReadBackFailed {
             reason: "the cluster has no id yet".to_owned(),
         })?;
         Ok(InitClusterResponse {
             cluster: format_cluster_id(row.cluster),
-            token: view.token().to_string(),
+            token: view.consistency_token().to_string(),
         })
     }
 
     /// Returns an error once this node's disk has stalled, so that the caller learns the cause and tries another node.
-    async fn wait_for_stalled_disk(&self) -> ApiError {
+    async fn fail_when_disk_stalls(&self) -> ApiError {
         let replica = self.operations.replica();
         loop {
             tokio::time::sleep(STALLED_STATUS_TIMEOUT).await;
-            if fault_to_proto(replica.health().local.fault).is_disk() {
+            if fault_to_proto(replica.cluster_health().local.fault).is_disk() {
                 let reason = format!(
                     "node {} cannot read its state, because its disk has stalled",
-                    replica.node()
+                    replica.node_id()
                 );
                 return ApiError::Behind { reason };
             }
@@ -159,14 +159,14 @@ impl ClusterService {
     async fn cluster_status(&self) -> Result<ClusterStatusResponse, ApiError> {
         let replica = self.operations.replica();
         let local_status = replica.status();
-        let state_now = replica.lease().state_now();
+        let state_now = replica.lease().state_time_now();
         let queried = self
             .operations
             .query_allow_uninitialized(Freshness::Local, Instant::now(), |view| {
                 Ok((
-                    query::cluster(view)?,
-                    query::clock(view)?,
-                    query::format(view)?,
+                    query::cluster_identity(view)?,
+                    query::cluster_time(view)?,
+                    query::data_format(view)?,
                     assignment::list_all(view)?,
                     query::members::desired_members(view)?,
                     query::issuer(view)?,
@@ -202,14 +202,14 @@ impl ClusterService {
             log_bytes: local_status.log_bytes,
             log_entries: local_status.log_entries,
             snapshot_index: local_status.snapshot.map_or(0, |index| index.0),
-            awaits_resume: replica.is_awaiting_resume(),
+            awaits_resume: replica.is_paused_after_restore(),
             disk_reserve_reached: replica.disk_reserve_reached(),
-            locked_destinations: keyring.locked_destinations(),
+            locked_destinations: keyring.locked_destination_count(),
             locked_signing_keys: locked_signing_keys.sum(),
             keyless_destinations_without_issuer: if issuer.is_enabled() {
                 0
             } else {
-                self.operations.keyless_without_issuer().get()
+                self.operations.keyless_count_while_issuer_off().get()
             },
         };
         let leader_view = if local_status.initialised {
@@ -232,9 +232,9 @@ impl ClusterService {
                     .collect();
             }
             // There is no leader to ask, so report the members as this node knows them.
-            None => response.members = members_without_leader(&local_status, &shards),
+            None => response.members = locally_known_members(&local_status, &shards),
         }
-        let mut health = replica.health();
+        let mut health = replica.cluster_health();
         health.peers.insert(local_status.node, health.local);
         for member in &mut response.members {
             let node = member.node_id();
@@ -243,7 +243,7 @@ impl ClusterService {
                 .get(&NodeId(node))
                 .is_some_and(DesiredMember::is_retired);
             if NodeId(node) == local_status.node {
-                set_build_info(member, replica.build());
+                set_build_info(member, replica.build_info());
                 set_certificate_expiry(member, replica.certificate_expiry());
             }
         }
@@ -328,7 +328,7 @@ fn set_certificate_expiry(member: &mut Member, expiry: CertificateExpiry) {
 }
 
 /// Returns the members as this node knows them, for use when there is no leader to ask.
-fn members_without_leader(local_status: &Replication, shards: &BTreeMap<NodeId, u32>) -> Vec<Member> {
+fn locally_known_members(local_status: &Replication, shards: &BTreeMap<NodeId, u32>) -> Vec<Member> {
     local_status
         .members
         .iter()

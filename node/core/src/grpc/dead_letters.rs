@@ -31,7 +31,7 @@ use tonic::Request;
 
 use crate::convert;
 use crate::grpc::page::{PageRequest, read_page};
-use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_result_to_response};
 use crate::grpc::{filter, service};
 use crate::operations::error::{ApiError, FieldError, ObjectType};
 use crate::operations::parse;
@@ -48,14 +48,15 @@ service!(
 #[tonic::async_trait]
 impl dead_letters_server::DeadLetters for DeadLettersService {
     async fn list(&self, request: Request<ListDeadLettersRequest>) -> RpcResult<ListDeadLettersResponse> {
-        read_response(self.list_page(request.into_inner()).await)
+        read_result_to_response(self.list_page(request.into_inner()).await)
     }
 
     async fn replay(
         &self,
         request: Request<ReplayDeadLettersRequest>,
     ) -> RpcResult<ReplayDeadLettersResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
         call.run(|_, request, actor, deadline| self.replay_selected(request, actor, deadline))
             .await
     }
@@ -64,15 +65,15 @@ impl dead_letters_server::DeadLetters for DeadLettersService {
         &self,
         request: Request<ListDeadLetterCausesRequest>,
     ) -> RpcResult<ListDeadLetterCausesResponse> {
-        read_response(details::count_by_cause(&self.operations, request.into_inner()).await)
+        read_result_to_response(details::count_by_cause(&self.operations, request.into_inner()).await)
     }
 
     async fn count(&self, request: Request<CountDeadLettersRequest>) -> RpcResult<CountDeadLettersResponse> {
-        read_response(count::count(&self.operations, request.into_inner()).await)
+        read_result_to_response(count::count(&self.operations, request.into_inner()).await)
     }
 
     async fn get(&self, request: Request<GetDeadLetterRequest>) -> RpcResult<GetDeadLetterResponse> {
-        read_response(details::get(&self.operations, request.into_inner()).await)
+        read_result_to_response(details::get_dead_letter(&self.operations, request.into_inner()).await)
     }
 
     async fn discard(
@@ -88,7 +89,8 @@ impl dead_letters_server::DeadLetters for DeadLettersService {
         &self,
         request: Request<StartDeadLetterJobRequest>,
     ) -> RpcResult<StartDeadLetterJobResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
         call.run(jobs::start).await
     }
 
@@ -96,14 +98,14 @@ impl dead_letters_server::DeadLetters for DeadLettersService {
         &self,
         request: Request<GetDeadLetterJobRequest>,
     ) -> RpcResult<GetDeadLetterJobResponse> {
-        read_response(jobs::get(&self.operations, request.into_inner()).await)
+        read_result_to_response(jobs::get(&self.operations, request.into_inner()).await)
     }
 
     async fn list_jobs(
         &self,
         request: Request<ListDeadLetterJobsRequest>,
     ) -> RpcResult<ListDeadLetterJobsResponse> {
-        read_response(jobs::list(&self.operations, request.into_inner()).await)
+        read_result_to_response(jobs::list(&self.operations, request.into_inner()).await)
     }
 
     async fn cancel_job(
@@ -199,12 +201,15 @@ impl DeadLettersService {
         let ids = parse_delivery_ids(&request.deliveries).map_err(|errors| {
             errors
                 .into_iter()
-                .for_each(|error| validator.reject(&error.field, error.reason));
+                .for_each(|error| validator.add_error(&error.field, error.reason));
         });
-        let (tenant, ids) = validator.finish(tenant.zip(ids.ok()))?;
-        let deliveries = self.operations.delivery_keys(&tenant, ids, deadline).await?;
+        let (tenant, ids) = validator.into_result(tenant.zip(ids.ok()))?;
+        let deliveries = self
+            .operations
+            .look_up_delivery_keys(&tenant, ids, deadline)
+            .await?;
 
-        let content_hash = convert::content_hash(&ReplayDeadLettersRequest {
+        let content_hash = convert::request_content_hash(&ReplayDeadLettersRequest {
             deliveries: request.deliveries.clone(),
             retransform: request.retransform,
             refilter: request.refilter,
@@ -266,12 +271,17 @@ impl DeadLettersService {
         let ids = parse_delivery_ids(&request.deliveries).map_err(|errors| {
             errors
                 .into_iter()
-                .for_each(|error| validator.reject(&error.field, error.reason));
+                .for_each(|error| validator.add_error(&error.field, error.reason));
         });
-        let (tenant, ids) = validator.finish(tenant.zip(ids.ok()))?;
-        let keys = self.operations.delivery_keys(&tenant, ids, deadline).await?;
+        let (tenant, ids) = validator.into_result(tenant.zip(ids.ok()))?;
+        let keys = self
+            .operations
+            .look_up_delivery_keys(&tenant, ids, deadline)
+            .await?;
 
-        let discarded = self.operations.discard(tenant, keys, request_id, actor, deadline);
+        let discarded = self
+            .operations
+            .discard_dead_letters(tenant, keys, request_id, actor, deadline);
         let (responses, token) = discarded.await?;
         let results = request.deliveries.into_iter().zip(responses);
         let results = results.map(|(delivery, response)| {
@@ -300,7 +310,7 @@ fn parse_page_request(request: &ListDeadLettersRequest) -> Result<PageRequest, A
         consistency: None,
         ..request.clone()
     };
-    PageRequest::parse_for_message(request.page_size, &request.page_token, "dead letters", &filter)
+    PageRequest::parse_for_list_request(request.page_size, &request.page_token, "dead letters", &filter)
 }
 
 /// Parses the ids of selected deliveries.

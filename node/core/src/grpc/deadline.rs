@@ -13,13 +13,13 @@ use crate::operations::settings::CALL_TIMEOUT;
 const RESPONSE_MARGIN: Duration = Duration::from_millis(100);
 
 /// Returns the deadline for a call that works with settings or dead letters.
-pub(super) fn call_deadline<T>(request: &Request<T>) -> Instant {
-    deadline_within(request, CALL_TIMEOUT)
+pub(super) fn default_call_deadline<T>(request: &Request<T>) -> Instant {
+    call_deadline_with_timeout(request, CALL_TIMEOUT)
 }
 
 /// Returns the deadline of a call. It is normally `default_timeout` from now, but is earlier if the caller's timeout is
 /// shorter.
-pub(super) fn deadline_within<T>(request: &Request<T>, default_timeout: Duration) -> Instant {
+pub(super) fn call_deadline_with_timeout<T>(request: &Request<T>, default_timeout: Duration) -> Instant {
     let client_timeout = client_timeout(request.metadata()).unwrap_or(Duration::MAX);
     Instant::now() + default_timeout.min(client_timeout - RESPONSE_MARGIN.min(client_timeout / 4))
 }
@@ -63,7 +63,7 @@ mod tests {
             }
 
             let started_at = Instant::now();
-            let remaining = deadline_within(&request, default_timeout) - started_at;
+            let remaining = call_deadline_with_timeout(&request, default_timeout) - started_at;
 
             let late = remaining.saturating_sub(Duration::from_millis(within));
             assert!(

@@ -27,7 +27,7 @@ use tonic::Request;
 
 use crate::convert;
 use crate::grpc::page::PageRequest;
-use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_result_to_response};
 use crate::grpc::{filter, service};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
@@ -40,11 +40,12 @@ service!(
 #[tonic::async_trait]
 impl deliveries_server::Deliveries for DeliveriesService {
     async fn list(&self, request: Request<ListDeliveriesRequest>) -> RpcResult<ListDeliveriesResponse> {
-        read_response(self.list_page(request.into_inner()).await)
+        read_result_to_response(self.list_page(request.into_inner()).await)
     }
 
     async fn retry(&self, request: Request<RetryDeliveriesRequest>) -> RpcResult<RetryDeliveriesResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
         call.run(selected::retry).await
     }
 
@@ -52,16 +53,18 @@ impl deliveries_server::Deliveries for DeliveriesService {
         &self,
         request: Request<RetryAllDeliveriesRequest>,
     ) -> RpcResult<RetryAllDeliveriesResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
-        call.run(replays::retry_all).await
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
+        call.run(replays::start_retry_all_job).await
     }
 
     async fn count_replay(&self, request: Request<CountReplayRequest>) -> RpcResult<CountReplayResponse> {
-        read_response(replays::count(&self.operations, request.into_inner()).await)
+        read_result_to_response(replays::count(&self.operations, request.into_inner()).await)
     }
 
     async fn replay(&self, request: Request<ReplayDeliveriesRequest>) -> RpcResult<ReplayDeliveriesResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
         call.run(replays::start).await
     }
 
@@ -69,7 +72,8 @@ impl deliveries_server::Deliveries for DeliveriesService {
         &self,
         request: Request<v1::RecoverDeliveriesRequest>,
     ) -> RpcResult<v1::RecoverDeliveriesResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
         call.run(recover::start).await
     }
 
@@ -77,14 +81,15 @@ impl deliveries_server::Deliveries for DeliveriesService {
         &self,
         request: Request<v1::CountBackfillRequest>,
     ) -> RpcResult<v1::CountBackfillResponse> {
-        read_response(backfill::count(&self.operations, request.into_inner()).await)
+        read_result_to_response(backfill::count(&self.operations, request.into_inner()).await)
     }
 
     async fn backfill(
         &self,
         request: Request<v1::BackfillDeliveriesRequest>,
     ) -> RpcResult<v1::BackfillDeliveriesResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
         call.run(backfill::start).await
     }
 }
@@ -110,7 +115,7 @@ impl DeliveriesService {
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             let mut filter = filter.clone();
             if let Some(id) = &destination {
-                let Some(destination) = config::last_destination(view, tenant, id)? else {
+                let Some(destination) = config::current_or_removed_destination(view, tenant, id)? else {
                     return Ok(None);
                 };
                 filter.destination = Some(destination.number);
@@ -140,7 +145,7 @@ fn parse_page_request(request: &ListDeliveriesRequest) -> Result<PageRequest, Ap
         consistency: None,
         ..request.clone()
     };
-    PageRequest::parse_for_message(request.page_size, &request.page_token, "deliveries", &filter)
+    PageRequest::parse_for_list_request(request.page_size, &request.page_token, "deliveries", &filter)
 }
 
 fn parse_state_filter(number: i32) -> Result<Option<DeliveryStatus>, ApiError> {

@@ -11,7 +11,7 @@ use tonic::Request;
 
 use crate::convert;
 use crate::operations::ApiOperations;
-use crate::operations::destination_test::{DestinationTestResult, TestSender};
+use crate::operations::destination_test::{DestinationTestResult, TestInitiator};
 use crate::operations::error::ApiError;
 use crate::operations::parse;
 
@@ -20,7 +20,7 @@ pub(super) async fn send_test_event(
     operations: &ApiOperations,
     request: Request<TestDestinationRequest>,
 ) -> Result<TestDestinationResponse, ApiError> {
-    let sender = test_sender(&request);
+    let sender = test_sender_from_request(&request);
     let request = request.into_inner();
     let tenant = parse::id("tenant", &request.tenant)?;
     let destination = parse::id("destination", &request.destination)?;
@@ -48,7 +48,7 @@ pub(super) async fn send_test_event(
             sender,
         )
         .await?;
-    Ok(result_to_proto(operations.replica().node(), result))
+    Ok(result_to_proto(operations.replica().node_id(), result))
 }
 
 /// Sends the test event to a destination that has not been saved.
@@ -56,15 +56,15 @@ pub(super) async fn send_test_event_to_draft(
     operations: &ApiOperations,
     request: Request<TestDraftRequest>,
 ) -> Result<TestDraftResponse, ApiError> {
-    let sender = test_sender(&request);
+    let sender = test_sender_from_request(&request);
     let request = request.into_inner();
-    let result = operations.test_draft(request, sender).await?;
+    let result = operations.test_unsaved_destination(request, sender).await?;
     Ok(TestDraftResponse {
-        result: Some(result_to_proto(operations.replica().node(), result)),
+        result: Some(result_to_proto(operations.replica().node_id(), result)),
     })
 }
 
-fn test_sender<T>(request: &Request<T>) -> TestSender {
+fn test_sender_from_request<T>(request: &Request<T>) -> TestInitiator {
     request.extensions().get().copied().unwrap_or_default()
 }
 

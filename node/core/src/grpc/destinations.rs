@@ -22,12 +22,12 @@ use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 use tonic::Request;
 
-use crate::grpc::rpc::{RpcResult, WriteCall, read_response, write_response};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_result_to_response, write_result_to_response};
 use crate::grpc::{destination_test, routes, service};
 use crate::operations::error::{ApiError, read_back_error};
 use crate::operations::parse;
 use crate::operations::settings::DeleteRequest;
-use crate::operations::settings::console_update::ConsoleCall;
+use crate::operations::settings::console_update::ConsoleCallMarker;
 
 service!(
     /// Manages destinations and their credentials.
@@ -40,8 +40,9 @@ impl destinations_server::Destinations for DestinationsService {
         &self,
         request: Request<CreateDestinationRequest>,
     ) -> RpcResult<CreateDestinationResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
-        let call = call.scoped(|request| &mut request.request_id)?;
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
+        let call = call.with_tenant_scoped_request_id(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
             let tenant = request.tenant.clone();
             let (created, route) = operations.create_destination(request, actor, deadline).await?;
@@ -66,19 +67,20 @@ impl destinations_server::Destinations for DestinationsService {
         &self,
         request: Request<PreviewTransformRequest>,
     ) -> RpcResult<PreviewTransformResponse> {
-        read_response(self.operations.preview_transform(request.into_inner()).await)
+        read_result_to_response(self.operations.preview_transform(request.into_inner()).await)
     }
 
     async fn get(&self, request: Request<GetDestinationRequest>) -> RpcResult<GetDestinationResponse> {
-        read_response(self.find_destination(request.into_inner()).await)
+        read_result_to_response(self.find_destination(request.into_inner()).await)
     }
 
     async fn list(&self, request: Request<ListDestinationsRequest>) -> RpcResult<ListDestinationsResponse> {
-        read_response(self.list_page(request.into_inner()).await)
+        read_result_to_response(self.list_page(request.into_inner()).await)
     }
 
     async fn pause(&self, request: Request<PauseDestinationRequest>) -> RpcResult<PauseDestinationResponse> {
-        let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
+        let call = WriteCall::new(&self.operations, request)?
+            .with_tenant_scoped_request_id(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
             let paused = operations.set_destination_state(
                 &request.tenant,
@@ -104,7 +106,8 @@ impl destinations_server::Destinations for DestinationsService {
         &self,
         request: Request<ResumeDestinationRequest>,
     ) -> RpcResult<ResumeDestinationResponse> {
-        let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
+        let call = WriteCall::new(&self.operations, request)?
+            .with_tenant_scoped_request_id(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
             let resumed = operations.set_destination_state(
                 &request.tenant,
@@ -127,19 +130,20 @@ impl destinations_server::Destinations for DestinationsService {
     }
 
     async fn test(&self, request: Request<TestDestinationRequest>) -> RpcResult<TestDestinationResponse> {
-        write_response(destination_test::send_test_event(&self.operations, request).await)
+        write_result_to_response(destination_test::send_test_event(&self.operations, request).await)
     }
 
     async fn test_draft(&self, request: Request<TestDraftRequest>) -> RpcResult<TestDraftResponse> {
-        write_response(destination_test::send_test_event_to_draft(&self.operations, request).await)
+        write_result_to_response(destination_test::send_test_event_to_draft(&self.operations, request).await)
     }
 
     async fn update(
         &self,
         request: Request<UpdateDestinationRequest>,
     ) -> RpcResult<UpdateDestinationResponse> {
-        let console = request.extensions().get::<ConsoleCall>().cloned();
-        let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
+        let console = request.extensions().get::<ConsoleCallMarker>().cloned();
+        let call = WriteCall::new(&self.operations, request)?
+            .with_tenant_scoped_request_id(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
             let tenant = request.tenant.clone();
             let (current, token) = operations
@@ -160,7 +164,8 @@ impl destinations_server::Destinations for DestinationsService {
         &self,
         request: Request<DeleteDestinationRequest>,
     ) -> RpcResult<DeleteDestinationResponse> {
-        let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
+        let call = WriteCall::new(&self.operations, request)?
+            .with_tenant_scoped_request_id(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
             let removal = DeleteRequest {
                 tenant: request.tenant,
@@ -181,8 +186,9 @@ impl destinations_server::Destinations for DestinationsService {
         &self,
         request: Request<RotateCredentialRequest>,
     ) -> RpcResult<RotateCredentialResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
-        let call = call.scoped(|request| &mut request.request_id)?;
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
+        let call = call.with_tenant_scoped_request_id(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
             let tenant = request.tenant.clone();
             let rotated = operations.rotate_credential(request, actor, deadline).await?;
@@ -210,7 +216,7 @@ impl DestinationsService {
         deadline: Instant,
     ) -> Result<Destination, ApiError> {
         let tenant: TenantId = parse::id("tenant", tenant).map_err(read_back_error)?;
-        let now = self.operations.replica().lease().state_now();
+        let now = self.operations.replica().lease().state_time_now();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             read::destination_to_proto(view, tenant, &destination, now)
         };

@@ -19,10 +19,10 @@ use tonic::Request;
 
 use crate::convert;
 use crate::grpc::page::{PAGE_BYTES_TARGET, PageRequest};
-use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_result_to_response};
 use crate::grpc::service;
 use crate::operations::error::{ApiError, ObjectType};
-use crate::operations::event_types::read_type_with_documents;
+use crate::operations::event_types::read_type_with_schema_and_example;
 use crate::operations::{ApiOperations, parse};
 
 /// The time limit of an import, which parses a large document and then proposes up to thousands of commands.
@@ -36,7 +36,8 @@ service!(
 #[tonic::async_trait]
 impl event_types_server::EventTypes for EventTypesService {
     async fn create(&self, request: Request<CreateEventTypeRequest>) -> RpcResult<CreateEventTypeResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
         call.run(|operations, request, actor, deadline| async move {
             let name = request.event_type.clone();
             let created = operations.create_event_type(request, actor, deadline);
@@ -50,11 +51,11 @@ impl event_types_server::EventTypes for EventTypesService {
     }
 
     async fn get(&self, request: Request<GetEventTypeRequest>) -> RpcResult<GetEventTypeResponse> {
-        read_response(self.find_event_type(request.into_inner()).await)
+        read_result_to_response(self.find_event_type(request.into_inner()).await)
     }
 
     async fn list(&self, request: Request<ListEventTypesRequest>) -> RpcResult<ListEventTypesResponse> {
-        read_response(self.list_page(request.into_inner()).await)
+        read_result_to_response(self.list_page(request.into_inner()).await)
     }
 
     async fn update(&self, request: Request<UpdateEventTypeRequest>) -> RpcResult<UpdateEventTypeResponse> {
@@ -94,7 +95,9 @@ impl EventTypesService {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let queried = self
             .operations
-            .query(freshness, move |view| read_type_with_documents(view, &name))
+            .query(freshness, move |view| {
+                read_type_with_schema_and_example(view, &name)
+            })
             .await?;
         let (registered, documents) = queried.value.ok_or_else(|| ApiError::NotFound {
             object_type: ObjectType::EventType,
@@ -154,7 +157,7 @@ impl EventTypePageQuery {
     ) -> Result<(Vec<v1::EventType>, bool), StoreError> {
         let mut known = BTreeMap::new();
         if let Some(tenant) = tenant {
-            let recent = event_types::recent_types(view, tenant)?.into_iter();
+            let recent = event_types::recently_published_types(view, tenant)?.into_iter();
             known.extend(recent.map(|name| (name, RegisteredType::default())));
         }
         known.extend(event_types::list_all(view)?);
@@ -170,7 +173,7 @@ impl EventTypePageQuery {
             let documents = if self.is_brief || registered.version == 0 {
                 TypeDocuments::default()
             } else {
-                event_types::documents(view, &name)?
+                event_types::schema_and_example(view, &name)?
             };
             bytes += 512 + registered.description.len() + documents.schema.len() + documents.example.len();
             rows.push(event_type_to_proto(name.to_string(), registered, documents));

@@ -26,7 +26,7 @@ use crate::convert;
 use crate::grpc::deliveries::selected;
 use crate::grpc::events::explain::{DestinationContext, ExplainInput};
 use crate::grpc::request_heads::RequestReconstructor;
-use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_result_to_response};
 use crate::grpc::{caller, deadline, filter, service};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::status;
@@ -40,9 +40,11 @@ service!(
 #[tonic::async_trait]
 impl events_server::Events for EventsService {
     async fn list(&self, request: Request<ListEventsRequest>) -> RpcResult<ListEventsResponse> {
-        let wait = list::parse_wait(request.get_ref()).map_err(status::from_read_error)?;
-        let until = deadline::deadline_within(&request, wait);
-        read_response(list::list(&self.operations, request.get_ref(), until).await)
+        let wait = list::parse_long_poll_timeout(request.get_ref()).map_err(status::from_read_error)?;
+        let until = deadline::call_deadline_with_timeout(&request, wait);
+        read_result_to_response(
+            list::list_or_wait_for_events(&self.operations, request.get_ref(), until).await,
+        )
     }
 
     async fn expunge(&self, request: Request<ExpungeEventRequest>) -> RpcResult<ExpungeEventResponse> {
@@ -52,16 +54,17 @@ impl events_server::Events for EventsService {
 
     async fn get(&self, request: Request<GetEventRequest>) -> RpcResult<GetEventResponse> {
         let own_tenant = caller::tenant_scope(&request);
-        read_response(self.find_event(request.into_inner(), own_tenant).await)
+        read_result_to_response(self.find_event(request.into_inner(), own_tenant).await)
     }
 
     async fn explain(&self, request: Request<ExplainEventRequest>) -> RpcResult<ExplainEventResponse> {
         let own_tenant = caller::tenant_scope(&request);
-        read_response(self.explain_event(request.into_inner(), own_tenant).await)
+        read_result_to_response(self.explain_event(request.into_inner(), own_tenant).await)
     }
 
     async fn replay(&self, request: Request<ReplayEventRequest>) -> RpcResult<ReplayEventResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
         call.run(selected::replay_event).await
     }
 }
@@ -111,7 +114,8 @@ impl EventsService {
         };
         let queried = self.operations.query_tenant(freshness, &tenant, query).await?;
         let found = queried.value.ok_or_else(|| not_found_error(id))?;
-        let payload = convert::payload_bytes(&found.new.payload).ok_or_else(|| unreadable_error(id))?;
+        let payload =
+            convert::payload_for_response(&found.new.payload).ok_or_else(|| unreadable_event_error(id))?;
         Ok(GetEventResponse {
             event: Some(convert::event_to_proto(&tenant, &found, payload)),
             applied: queried.token.to_string(),
@@ -128,7 +132,7 @@ impl EventsService {
         let named = (request.tenant.as_str(), request.event.as_str());
         let (tenant, id) = self.resolve_event(named, own_tenant, freshness).await?;
         // Take the current time from the lease, because the time stored in the state advances only with writes.
-        let state_now = self.operations.replica().lease().state_now();
+        let state_now = self.operations.replica().lease().state_time_now();
         let query =
             move |view: &dyn StoreReader, tenant: &Tenant| read_explain_input(view, tenant, id, state_now);
         let queried = self.operations.query_tenant(freshness, &tenant, query).await?;
@@ -151,7 +155,7 @@ fn may_belong_to_tenant(tenant: &Tenant, id: EventId) -> bool {
     Partition::for_tenant(&tenant.id) == id.partition
 }
 
-fn unreadable_error(id: EventId) -> ApiError {
+fn unreadable_event_error(id: EventId) -> ApiError {
     ApiError::Unreadable {
         reason: format!("the payload of {id} cannot be decompressed"),
     }
@@ -174,7 +178,7 @@ fn read_route_versions(
     let mut routes = config::routes(view, tenant)?;
     for decision in &event.new.decisions {
         if !routes.iter().any(|route| route.number == decision.route) {
-            routes.extend(config::previous_route(view, tenant, decision.route)?);
+            routes.extend(config::previous_route_version(view, tenant, decision.route)?);
         }
     }
     Ok(routes)
@@ -190,7 +194,8 @@ fn read_explain_input(
     if !may_belong_to_tenant(tenant, id) {
         return Ok(None);
     }
-    let Some(explained) = event::explain(view, tenant.number, id, explain::ATTEMPTS_MAX)? else {
+    let Some(explained) = event::load_with_delivery_history(view, tenant.number, id, explain::ATTEMPTS_MAX)?
+    else {
         return Ok(None);
     };
     let mut heads = RequestReconstructor::new(view);
@@ -204,7 +209,7 @@ fn read_explain_input(
         .collect::<Result<Vec<_>, StoreError>>()?;
     Ok(Some(ExplainInput {
         routes: read_route_versions(view, tenant, &explained.event)?,
-        now: query::clock(view)?.max(state_now),
+        now: query::cluster_time(view)?.max(state_now),
         explained,
         contexts,
     }))

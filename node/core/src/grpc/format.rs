@@ -15,15 +15,15 @@ use crate::operations::error::ApiError;
 use crate::operations::settings::CALL_TIMEOUT;
 
 /// Raises the cluster's data format to the newest version that all members support.
-pub(super) async fn raise(operations: &ApiOperations) -> Result<RaiseFormatResponse, ApiError> {
+pub(super) async fn raise_data_format(operations: &ApiOperations) -> Result<RaiseFormatResponse, ApiError> {
     let replica = operations.replica();
     let view = replica.view();
-    if query::cluster(&view)?.is_none() {
+    if query::cluster_identity(&view)?.is_none() {
         return Err(ApiError::NotFormed);
     }
-    let current = query::format(&view)?;
+    let current = query::data_format(&view)?;
     if current >= format::NEWEST {
-        return Ok(build_response(current, view.token().to_string()));
+        return Ok(build_response(current, view.consistency_token().to_string()));
     }
     let members = replica.cluster_status().await?.members;
     let outdated: Vec<IneligibleMember> = members

@@ -110,7 +110,7 @@ fn list_all(
             };
             changes::list(read, &filter, from, |_| true, |_| true).unwrap();
         }
-        add!(recorded::list(
+        add!(recorded::list_attempts_in_recording_order(
             read,
             tenant_key,
             &attempts_filter,
@@ -137,7 +137,7 @@ fn list_all(
                 .next,
         );
     }
-    api_keys::list_denied(read, state.time, from, 1).unwrap();
+    api_keys::list_denied_requests(read, state.time, from, 1).unwrap();
     (rows, positions)
 }
 

@@ -9,8 +9,8 @@ use pushrail_model::ids::TenantId;
 use tonic::{Request, Response};
 
 use crate::convert;
-use crate::grpc::deadline::call_deadline;
-use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
+use crate::grpc::deadline::default_call_deadline;
+use crate::grpc::rpc::{RpcResult, WriteCall, read_result_to_response};
 use crate::grpc::service;
 use crate::operations::settings::issuer::read_as_proto;
 use crate::operations::{parse, status};
@@ -38,7 +38,8 @@ impl issuer_server::Issuer for IssuerService {
     }
 
     async fn set(&self, request: Request<SetIssuerRequest>) -> RpcResult<SetIssuerResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
         call.run(|operations, request, actor, deadline| async move {
             let (issuer, token) = operations.set_issuer(request, actor, deadline).await?;
             Ok(SetIssuerResponse {
@@ -53,7 +54,8 @@ impl issuer_server::Issuer for IssuerService {
         &self,
         request: Request<RotateIssuerKeyRequest>,
     ) -> RpcResult<RotateIssuerKeyResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
         call.run(|operations, request, actor, deadline| async move {
             let (issuer, token) = operations.rotate_issuer_key(request, actor, deadline).await?;
             Ok(RotateIssuerKeyResponse {
@@ -65,7 +67,8 @@ impl issuer_server::Issuer for IssuerService {
     }
 
     async fn disable(&self, request: Request<DisableIssuerRequest>) -> RpcResult<DisableIssuerResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
         call.run(|operations, request, actor, deadline| async move {
             let (issuer, token) = operations
                 .disable_issuer(request.request_id, actor, deadline)
@@ -83,7 +86,7 @@ impl issuer_server::Issuer for IssuerService {
             parse::id("tenant", &request.get_ref().tenant).map_err(status::from_read_error)?;
         let found = self
             .operations
-            .get_or_create_subject(&tenant, call_deadline(&request));
-        read_response(found.await)
+            .get_or_create_subject(&tenant, default_call_deadline(&request));
+        read_result_to_response(found.await)
     }
 }

@@ -6,7 +6,7 @@ use pushrail_adapters::identity::FederatedPrincipal;
 use pushrail_adapters::rules::{OutcomeClass, OutcomeRule, RuleEffect};
 use pushrail_adapters::settings::value_type::ValueType;
 use pushrail_adapters::setup::{self, DestinationDraft};
-use pushrail_adapters::spec::{AdapterSpec, FieldPresence, FieldSpec};
+use pushrail_adapters::spec::{AdapterSpec, FieldRequirement, FieldSpec};
 use pushrail_adapters::{registry, retry_statuses};
 use pushrail_api::v1::kinds_server;
 use pushrail_api::v1::{
@@ -21,8 +21,8 @@ use tonic::{Request, Response};
 
 use crate::auth::Caller;
 use crate::convert;
-use crate::grpc::deadline::call_deadline;
-use crate::grpc::rpc::{RpcResult, read_response};
+use crate::grpc::deadline::default_call_deadline;
+use crate::grpc::rpc::{RpcResult, read_result_to_response};
 use crate::grpc::service;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::settings::validator::FieldValidator;
@@ -65,7 +65,7 @@ impl kinds_server::Kinds for KindsService {
     }
 
     async fn setup(&self, request: Request<SetupKindRequest>) -> RpcResult<SetupKindResponse> {
-        read_response(self.steps_for_caller(&request).await)
+        read_result_to_response(self.setup_steps_for_caller(&request).await)
     }
 }
 
@@ -76,7 +76,7 @@ impl KindsService {
 
     /// Returns the setup steps. If they need the tenant's subject, it is filled in for a caller that may read the
     /// tenant.
-    async fn steps_for_caller(
+    async fn setup_steps_for_caller(
         &self,
         call: &Request<SetupKindRequest>,
     ) -> Result<SetupKindResponse, ApiError> {
@@ -98,7 +98,7 @@ impl KindsService {
         if let Some(tenant) = tenant.filter(|tenant| caller.is_none_or(|caller| caller.can_read(tenant))) {
             match self
                 .operations
-                .get_or_create_subject(&tenant, call_deadline(call))
+                .get_or_create_subject(&tenant, default_call_deadline(call))
                 .await
             {
                 Ok(found) => {
@@ -135,7 +135,7 @@ fn setup_steps(
         validator.parse_id("tenant_name", &or_default(&request.tenant_name, "TENANT"));
     let event_type: Option<EventType> =
         validator.parse_id("event_type", &or_default(&request.event_type, "order.paid"));
-    let (tenant, event_type) = validator.finish(tenant.zip(event_type))?;
+    let (tenant, event_type) = validator.into_result(tenant.zip(event_type))?;
 
     let mut validator = FieldValidator::default();
     let generated = validator.collect_adapter_errors(setup::generate_steps(DestinationDraft {
@@ -146,7 +146,7 @@ fn setup_steps(
         event_type: event_type.as_str(),
         principal,
     }));
-    let generated = validator.finish(generated)?;
+    let generated = validator.into_result(generated)?;
     let steps = generated.steps.into_iter().map(|step| SetupStep {
         text: step.text,
         language: step.language.to_owned(),
@@ -201,9 +201,9 @@ fn spec_to_proto(spec: &AdapterSpec) -> Kind {
 
 fn field_to_proto(field: &FieldSpec) -> KindField {
     let (presence, default_value) = match field.presence {
-        FieldPresence::Required => (v1::Presence::Required, ""),
-        FieldPresence::Generated => (v1::Presence::Made, ""),
-        FieldPresence::Default(value) => (v1::Presence::Default, value),
+        FieldRequirement::Required => (v1::Presence::Required, ""),
+        FieldRequirement::Generated => (v1::Presence::Made, ""),
+        FieldRequirement::Default(value) => (v1::Presence::Default, value),
     };
     KindField {
         name: field.name.to_owned(),

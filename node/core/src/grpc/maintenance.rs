@@ -14,7 +14,7 @@ use tonic::{Request, Response, Status};
 
 use crate::grpc::caller;
 use crate::grpc::maintenance::backups::ActiveBackups;
-use crate::grpc::rpc::{RpcResult, read_response};
+use crate::grpc::rpc::{RpcResult, read_result_to_response};
 use crate::operations::ApiOperations;
 use crate::operations::error::read_back_error;
 use crate::operations::settings::CALL_TIMEOUT;
@@ -74,15 +74,17 @@ impl maintenance_server::Maintenance for MaintenanceService {
         &self,
         request: Request<v1::ReadBackupRequest>,
     ) -> RpcResult<v1::ReadBackupResponse> {
-        read_response(self.backups.read(request.into_inner()).await)
+        read_result_to_response(self.backups.read(request.into_inner()).await)
     }
 
     async fn finish_backup(
         &self,
         request: Request<v1::FinishBackupRequest>,
     ) -> RpcResult<v1::FinishBackupResponse> {
-        self.backups
-            .finish(request.get_ref(), self.operations.replica().lease().wall_now());
+        self.backups.finish(
+            request.get_ref(),
+            self.operations.replica().lease().wall_time_now(),
+        );
         Ok(Response::new(v1::FinishBackupResponse {}))
     }
 
@@ -90,10 +92,12 @@ impl maintenance_server::Maintenance for MaintenanceService {
         &self,
         _: Request<v1::PreviewResumeRequest>,
     ) -> RpcResult<v1::PreviewResumeResponse> {
-        let now = self.operations.replica().lease().wall_now();
+        let now = self.operations.replica().lease().wall_time_now();
         let queried = self
             .operations
-            .query(Freshness::Linearizable, move |view| preview::build(view, now))
+            .query(Freshness::Linearizable, move |view| {
+                preview::build_resume_preview(view, now)
+            })
             .await;
         Ok(Response::new(queried.map_err(status::from_read_error)?.value))
     }

@@ -26,7 +26,7 @@ use crate::operations::settings::CALL_TIMEOUT;
 const TRIES_MAX: usize = 3;
 
 /// Changes the cluster's members. Returns the consistency token of a state that includes the change.
-pub(super) async fn change(
+pub(super) async fn change_members(
     operations: &ApiOperations,
     change: MemberChange,
     actor: Actor,
@@ -34,7 +34,7 @@ pub(super) async fn change(
     let deadline = Instant::now() + CALL_TIMEOUT;
     for _ in 0..TRIES_MAX {
         let pending_query = operations.query_until(Freshness::Linearizable, deadline, |view| {
-            Ok((query::members::desired_members(view)?, query::format(view)?))
+            Ok((query::members::desired_members(view)?, query::data_format(view)?))
         });
         let queried = pending_query.await?;
         let (desired, format) = queried.value;
@@ -165,7 +165,7 @@ impl MembershipView {
         let known = |node: &NodeId| target.contains_key(node) || self.is_retired(*node);
         match change {
             MemberChange::Add { node, addresses } => {
-                self.check_joining("member", *node, addresses, &target)?;
+                self.check_joining_member("member", *node, addresses, &target)?;
                 target.insert(*node, addresses.clone());
             }
             MemberChange::Move { node, addresses } => {
@@ -207,7 +207,7 @@ impl MembershipView {
                 }
                 // Remove the replaced member first, because its successor may reuse its addresses.
                 target.remove(node);
-                self.check_joining("successor", *successor, addresses, &target)?;
+                self.check_joining_member("successor", *successor, addresses, &target)?;
                 target.insert(*successor, addresses.clone());
             }
         }
@@ -222,10 +222,10 @@ impl MembershipView {
             return Err(ApiError::invalid("node", "the last member cannot be removed"));
         }
         let newcomer = node_to_probe(change).map(|(node, _)| node);
-        self.check_majority(&target, newcomer)
+        self.check_live_majority(&target, newcomer)
     }
 
-    fn check_joining(
+    fn check_joining_member(
         &self,
         field: &str,
         node: NodeId,
@@ -260,7 +260,7 @@ impl MembershipView {
     }
 
     /// Checks that a majority of the remaining members is live. A joining node is checked separately.
-    fn check_majority(
+    fn check_live_majority(
         &self,
         target: &BTreeMap<NodeId, NodeAddresses>,
         newcomer: Option<NodeId>,

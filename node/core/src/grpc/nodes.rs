@@ -13,7 +13,7 @@ use pushrail_raft::status::{MemberStatus, RaftRole};
 use tonic::{Request, Response};
 use tracing::info;
 
-use crate::grpc::rpc::{RpcResult, write_response};
+use crate::grpc::rpc::{RpcResult, write_result_to_response};
 use crate::grpc::service;
 use crate::operations::error::ApiError;
 use crate::operations::status;
@@ -26,21 +26,21 @@ service!(
 #[tonic::async_trait]
 impl nodes_server::Nodes for NodesService {
     async fn drain(&self, request: Request<DrainNodeRequest>) -> RpcResult<DrainNodeResponse> {
-        write_response(self.drain_node(request.get_ref().node).await)
+        write_result_to_response(self.drain_node(request.get_ref().node).await)
     }
 
     async fn resume(&self, request: Request<ResumeNodeRequest>) -> RpcResult<ResumeNodeResponse> {
-        self.check_node(request.get_ref().node)
+        self.check_request_targets_this_node(request.get_ref().node)
             .map_err(status::from_write_error)?;
         let replica = self.operations.replica();
-        if replica.is_drained() || replica.withdrawn().is_some() {
+        if replica.is_drained() || replica.withdrawal_reason().is_some() {
             info!("node resumed");
-            replica.resume();
+            replica.return_to_service();
         }
-        let health = replica.health().local;
+        let health = replica.cluster_health().local;
         let fault = health.withdrawn.and(health.fault);
         Ok(Response::new(ResumeNodeResponse {
-            node: replica.node().0,
+            node: replica.node_id().0,
             withdrawn_reason: fault.map(Fault::description).unwrap_or_default().to_owned(),
         }))
     }
@@ -48,8 +48,8 @@ impl nodes_server::Nodes for NodesService {
 
 impl NodesService {
     /// Rejects a request that names another node. A load balancer may have routed such a request to this node.
-    fn check_node(&self, node: u64) -> Result<(), ApiError> {
-        let this_node = self.operations.replica().node();
+    fn check_request_targets_this_node(&self, node: u64) -> Result<(), ApiError> {
+        let this_node = self.operations.replica().node_id();
         if node == 0 || node == this_node.0 {
             return Ok(());
         }
@@ -60,18 +60,18 @@ impl NodesService {
     }
 
     async fn drain_node(&self, node: u64) -> Result<DrainNodeResponse, ApiError> {
-        self.check_node(node)?;
+        self.check_request_targets_this_node(node)?;
         let replica = self.operations.replica();
         if !replica.status().initialised {
             return Err(ApiError::NotFormed);
         }
-        if replica.withdrawn().is_some() {
+        if replica.withdrawal_reason().is_some() {
             // The others have already taken over, and a stalled node may not even know their leader.
             replica.drain();
         } else if !replica.is_drained() {
             let members = replica.cluster_status().await?.members;
-            let others = members.iter().filter(|member| member.node != replica.node());
-            let health = replica.health();
+            let others = members.iter().filter(|member| member.node != replica.node_id());
+            let health = replica.cluster_health();
             let blockers: Vec<_> = others.map(|member| takeover_blocker(member, &health)).collect();
             if blockers.iter().all(Option::is_some) {
                 return Err(ApiError::LastInService(blockers.into_iter().flatten().collect()));
@@ -85,9 +85,9 @@ impl NodesService {
     /// Reports the shards and the leadership that this node has yet to hand over, according to its own state.
     async fn drain_progress(&self) -> Result<DrainNodeResponse, ApiError> {
         let replica = self.operations.replica();
-        let node = replica.node();
+        let node = replica.node_id();
         // A stalled node cannot see in its own state that its shards have moved. Without a lease, it has lost them.
-        if replica.withdrawn().is_some_and(Fault::delays_state) && !replica.lease().is_held() {
+        if replica.withdrawal_reason().is_some_and(Fault::delays_state) && !replica.lease().is_held() {
             return Ok(DrainNodeResponse {
                 node: node.0,
                 done: true,
@@ -141,12 +141,13 @@ fn takeover_blocker(member: &MemberStatus, health: &ClusterHealth) -> Option<Ine
     Some(IneligibleMember {
         node: member.node,
         address: member.addresses.peer.clone(),
-        reason: health_blocker(member.node, health).or_else(|| report_blocker(member))?,
+        reason: takeover_blocker_from_health(member.node, health)
+            .or_else(|| takeover_blocker_from_report(member))?,
     })
 }
 
 /// Returns the fault or the broken links that keep `node` from taking over.
-fn health_blocker(node: NodeId, health: &ClusterHealth) -> Option<String> {
+fn takeover_blocker_from_health(node: NodeId, health: &ClusterHealth) -> Option<String> {
     let peer = health.peers.get(&node)?;
     // A node that has a fault itself may hand over to one that keeps working despite a fault.
     let fault = peer.fault.filter(|_| health.local.fault.is_none());
@@ -166,7 +167,7 @@ fn health_blocker(node: NodeId, health: &ClusterHealth) -> Option<String> {
 }
 
 /// Returns what in a member's last report to the leader keeps it from taking over.
-fn report_blocker(member: &MemberStatus) -> Option<String> {
+fn takeover_blocker_from_report(member: &MemberStatus) -> Option<String> {
     let reason = match &member.report {
         Some((report, ago)) if *ago < LEASE_DURATION => {
             if report.drained {

@@ -55,7 +55,7 @@ impl PageRequest {
 
     /// Parses the page size and the page token. `filter` is the list request with its paging and consistency fields
     /// cleared.
-    pub(super) fn parse_for_message<R: Message>(
+    pub(super) fn parse_for_list_request<R: Message>(
         page_size: u32,
         page_token: &str,
         name: &str,

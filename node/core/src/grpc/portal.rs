@@ -50,7 +50,8 @@ impl portal_server::Portal for PortalService {
         &self,
         request: Request<UpdatePortalSettingsRequest>,
     ) -> RpcResult<UpdatePortalSettingsResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
         call.run(|operations, request, actor, deadline| async move {
             let (settings, token) = operations.update_portal(request, actor, deadline).await?;
             Ok(UpdatePortalSettingsResponse {

@@ -13,7 +13,7 @@ use pushrail_model::limits;
 use pushrail_model::trace::TraceContext;
 use tonic::{Request, Response};
 
-use crate::grpc::deadline::deadline_within;
+use crate::grpc::deadline::call_deadline_with_timeout;
 use crate::grpc::rpc::RpcResult;
 use crate::grpc::service;
 use crate::metrics::{PUBLISH_ACK_DURATION_SECONDS, PUBLISH_ACKNOWLEDGED_TOTAL, PUBLISH_REJECTED_TOTAL};
@@ -31,7 +31,7 @@ service!(
 #[tonic::async_trait]
 impl publisher_server::Publisher for PublisherService {
     async fn publish(&self, request: Request<PublishRequest>) -> RpcResult<PublishResponse> {
-        let until = deadline_within(&request, PUBLISH_TIMEOUT);
+        let until = call_deadline_with_timeout(&request, PUBLISH_TIMEOUT);
         let parent = traces::context::from_headers(request.metadata().as_ref());
         let event = request.into_inner().event;
         let event = event.ok_or_else(|| status::from_write_error(ApiError::invalid("event", "required")))?;
@@ -42,15 +42,15 @@ impl publisher_server::Publisher for PublisherService {
             Ok(receipt) => Ok(Response::new(PublishResponse {
                 receipt: Some(receipt),
             })),
-            Err(error) => Err(failed(prefix_fields("event", error))),
+            Err(error) => Err(failed(prefix_error_field_paths("event", error))),
         }
     }
 
     async fn publish_batch(&self, request: Request<PublishBatchRequest>) -> RpcResult<PublishBatchResponse> {
-        let until = deadline_within(&request, PUBLISH_TIMEOUT);
+        let until = call_deadline_with_timeout(&request, PUBLISH_TIMEOUT);
         let parent = traces::context::from_headers(request.metadata().as_ref());
         let events = request.into_inner().events;
-        check_batch(&events).map_err(status::from_write_error)?;
+        check_batch_limits(&events).map_err(status::from_write_error)?;
         let failed: Vec<_> = events
             .iter()
             .map(|event| status::write_error_mapper(&event.idempotency_key))
@@ -64,7 +64,7 @@ impl publisher_server::Publisher for PublisherService {
                 let result = match result {
                     Ok(receipt) => publish_result::Result::Accepted(receipt),
                     Err(error) => {
-                        let status = failed(prefix_fields(&format!("events[{at}]"), error));
+                        let status = failed(prefix_error_field_paths(&format!("events[{at}]"), error));
                         publish_result::Result::Error(failure::to_message(&status))
                     }
                 };
@@ -120,7 +120,7 @@ impl PublisherService {
 }
 
 /// Checks the number of events in a batch and their total size. The individual events are validated later.
-fn check_batch(events: &[NewEvent]) -> Result<(), ApiError> {
+fn check_batch_limits(events: &[NewEvent]) -> Result<(), ApiError> {
     let max = limits::PUBLISH_BATCH_EVENTS_MAX;
     if events.is_empty() || events.len() > max {
         return Err(ApiError::invalid(
@@ -150,7 +150,7 @@ fn build_receipt(accepted: AcceptedEvent, warnings: Vec<String>) -> Receipt {
 }
 
 /// Prefixes field names with their path in the request.
-fn prefix_fields(path: &str, error: ApiError) -> ApiError {
+fn prefix_error_field_paths(path: &str, error: ApiError) -> ApiError {
     let ApiError::Invalid(errors) = error else {
         return error;
     };
@@ -174,19 +174,19 @@ mod tests {
 
     #[test]
     fn batch_limits_count_and_total_size() {
-        assert_eq!(check_batch(&[event(1)]), Ok(()));
-        assert!(check_batch(&[]).is_err());
-        assert!(check_batch(&vec![event(1); 501]).is_err());
+        assert_eq!(check_batch_limits(&[event(1)]), Ok(()));
+        assert!(check_batch_limits(&[]).is_err());
+        assert!(check_batch_limits(&vec![event(1); 501]).is_err());
         assert!(
-            check_batch(&vec![event(1024 * 1024); 4]).is_err(),
+            check_batch_limits(&vec![event(1024 * 1024); 4]).is_err(),
             "envelopes count too"
         );
-        assert_eq!(check_batch(&vec![event(1024 * 1024 - 1024); 4]), Ok(()));
+        assert_eq!(check_batch_limits(&vec![event(1024 * 1024 - 1024); 4]), Ok(()));
     }
 
     #[test]
     fn field_error_includes_batch_index() {
-        let error = prefix_fields("events[3]", ApiError::invalid("payload", "too large"));
+        let error = prefix_error_field_paths("events[3]", ApiError::invalid("payload", "too large"));
 
         assert_eq!(error, ApiError::invalid("events[3].payload", "too large"));
     }

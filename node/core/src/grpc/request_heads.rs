@@ -90,14 +90,15 @@ impl<'v> RequestReconstructor<'v> {
                 .as_ref()
                 .is_none_or(|last| (last.0, last.1) != (key, by))
         {
-            self.last = Some((key, by, self.read_transformed(&key, &by)?));
+            self.last = Some((key, by, self.read_transformed_request(&key, &by)?));
         }
         let last = self.last.as_ref();
         let last = last.filter(|last| last.0 == key && Some(last.1) == attempt.transformed_by);
         let target = match self.targets.entry((key.destination, sent.destination_version)) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(vacant) => {
-                let found = delivery::settings_at_version(self.view, &key, sent.destination_version)?;
+                let found =
+                    delivery::destination_settings_at_version(self.view, &key, sent.destination_version)?;
                 vacant
                     .insert(found.and_then(|(kind, settings)| RequestTarget::from_settings(&kind, &settings)))
             }
@@ -115,7 +116,7 @@ impl<'v> RequestReconstructor<'v> {
         Ok(head)
     }
 
-    fn read_transformed(
+    fn read_transformed_request(
         &mut self,
         key: &DeliveryKey,
         by: &AttemptMark,
@@ -127,11 +128,11 @@ impl<'v> RequestReconstructor<'v> {
             return Ok(Err(Gap::Erased));
         };
         self.read_bytes += stored.body.bytes.len() + stored.request.bytes.len();
-        if stored.request.is_sealed() {
+        if stored.request.is_encrypted() {
             return Ok(Err(Gap::Sealed));
         }
-        let request =
-            convert::payload_bytes(&stored.request).and_then(|json| serde_json::from_slice(&json).ok());
+        let request = convert::payload_for_response(&stored.request)
+            .and_then(|json| serde_json::from_slice(&json).ok());
         Ok(request.ok_or(Gap::Erased))
     }
 }

@@ -17,7 +17,7 @@ use tonic::Request;
 
 use crate::convert;
 use crate::grpc::page::{PageRequest, truncate_page};
-use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_result_to_response};
 use crate::grpc::service;
 use crate::operations::error::{ApiError, ObjectType, read_back_error};
 use crate::operations::patterns::PatternChecker;
@@ -33,8 +33,9 @@ service!(
 #[tonic::async_trait]
 impl routes_server::Routes for RoutesService {
     async fn create(&self, request: Request<CreateRouteRequest>) -> RpcResult<CreateRouteResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
-        let call = call.scoped(|request| &mut request.request_id)?;
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
+        let call = call.with_tenant_scoped_request_id(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
             let tenant = request.tenant.clone();
             let (created, token) = operations.create_route(request, actor, deadline).await?;
@@ -47,19 +48,20 @@ impl routes_server::Routes for RoutesService {
     }
 
     async fn test(&self, request: Request<TestRouteRequest>) -> RpcResult<TestRouteResponse> {
-        read_response(self.operations.test_route(request.into_inner()).await)
+        read_result_to_response(self.operations.test_route(request.into_inner()).await)
     }
 
     async fn get(&self, request: Request<GetRouteRequest>) -> RpcResult<GetRouteResponse> {
-        read_response(self.find_route(request.into_inner()).await)
+        read_result_to_response(self.find_route(request.into_inner()).await)
     }
 
     async fn list(&self, request: Request<ListRoutesRequest>) -> RpcResult<ListRoutesResponse> {
-        read_response(self.list_page(request.into_inner()).await)
+        read_result_to_response(self.list_page(request.into_inner()).await)
     }
 
     async fn update(&self, request: Request<UpdateRouteRequest>) -> RpcResult<UpdateRouteResponse> {
-        let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
+        let call = WriteCall::new(&self.operations, request)?
+            .with_tenant_scoped_request_id(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
             let tenant = request.tenant.clone();
             let (current, token) = operations.update_route(request, actor, deadline).await?;
@@ -72,7 +74,8 @@ impl routes_server::Routes for RoutesService {
     }
 
     async fn delete(&self, request: Request<DeleteRouteRequest>) -> RpcResult<DeleteRouteResponse> {
-        let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
+        let call = WriteCall::new(&self.operations, request)?
+            .with_tenant_scoped_request_id(|request| &mut request.request_id)?;
         call.run(|operations, request, actor, deadline| async move {
             let removal = DeleteRequest {
                 tenant: request.tenant,

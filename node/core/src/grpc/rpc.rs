@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use crate::grpc::caller;
-use crate::grpc::deadline::{call_deadline, deadline_within};
+use crate::grpc::deadline::{call_deadline_with_timeout, default_call_deadline};
 use crate::operations::error::ApiError;
 use crate::operations::{ApiOperations, status};
 
@@ -16,12 +16,12 @@ use crate::operations::{ApiOperations, status};
 pub(super) type RpcResult<T> = Result<Response<T>, Status>;
 
 /// Converts the result of a call that changes nothing.
-pub(super) fn read_response<T>(result: Result<T, ApiError>) -> RpcResult<T> {
+pub(super) fn read_result_to_response<T>(result: Result<T, ApiError>) -> RpcResult<T> {
     result.map(Response::new).map_err(status::from_read_error)
 }
 
 /// Converts the result of a write that is safe to repeat. A write that records its actor uses [`WriteCall`].
-pub(super) fn write_response<T>(result: Result<T, ApiError>) -> RpcResult<T> {
+pub(super) fn write_result_to_response<T>(result: Result<T, ApiError>) -> RpcResult<T> {
     result.map(Response::new).map_err(status::from_write_error)
 }
 
@@ -38,7 +38,7 @@ impl<'a, T> WriteCall<'a, T> {
     /// Prepares a write that is safe to repeat. Fails if the actor's name is invalid.
     pub(super) fn new(operations: &'a ApiOperations, request: Request<T>) -> Result<Self, Status> {
         Ok(Self {
-            deadline: call_deadline(&request),
+            deadline: default_call_deadline(&request),
             actor: caller::request_actor(operations, &request).map_err(status::from_write_error)?,
             to_status: status::from_write_error,
             operations,
@@ -47,21 +47,24 @@ impl<'a, T> WriteCall<'a, T> {
     }
 
     /// Marks the write as safe to repeat only if its request id is not empty.
-    pub(super) fn keyed(mut self, request_id: fn(&T) -> &str) -> Self {
+    pub(super) fn idempotent_if_request_id_set(mut self, request_id: fn(&T) -> &str) -> Self {
         self.to_status = status::write_error_mapper(request_id(self.request.get_ref()));
         self
     }
 
-    /// Makes the request id specific to the caller's tenant, as [`caller::into_scoped_message`] describes.
-    pub(super) fn scoped(mut self, request_id: fn(&mut T) -> &mut String) -> Result<Self, Status> {
-        self.request =
-            caller::into_scoped_message(self.operations, self.request, request_id).map_err(self.to_status)?;
+    /// Makes the request id specific to the caller's tenant, as [`caller::scope_request_id_to_tenant`] describes.
+    pub(super) fn with_tenant_scoped_request_id(
+        mut self,
+        request_id: fn(&mut T) -> &mut String,
+    ) -> Result<Self, Status> {
+        self.request = caller::scope_request_id_to_tenant(self.operations, self.request, request_id)
+            .map_err(self.to_status)?;
         Ok(self)
     }
 
     /// Replaces the default timeout. The caller's timeout still applies if it is shorter.
     pub(super) fn with_timeout(mut self, timeout: Duration) -> Self {
-        self.deadline = deadline_within(&self.request, timeout);
+        self.deadline = call_deadline_with_timeout(&self.request, timeout);
         self
     }
 

@@ -16,7 +16,7 @@ use pushrail_model::time::{Span, Timestamp};
 use tonic::Request;
 
 use crate::convert;
-use crate::grpc::rpc::{RpcResult, read_response};
+use crate::grpc::rpc::{RpcResult, read_result_to_response};
 use crate::grpc::service;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
@@ -35,7 +35,7 @@ const MINUTES_MAX: usize = 1_000_000;
 #[tonic::async_trait]
 impl stats_server::Stats for StatsService {
     async fn get(&self, request: Request<GetStatsRequest>) -> RpcResult<GetStatsResponse> {
-        read_response(self.query_stats(request.into_inner()).await)
+        read_result_to_response(self.query_stats(request.into_inner()).await)
     }
 }
 
@@ -71,7 +71,8 @@ struct StatsQuery {
 impl StatsService {
     async fn query_stats(&self, request: GetStatsRequest) -> Result<GetStatsResponse, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let stats_query = StatsQuery::from_request(&request, self.operations.replica().lease().state_now())?;
+        let stats_query =
+            StatsQuery::from_request(&request, self.operations.replica().lease().state_time_now())?;
         let query_copy = stats_query.clone();
         let queried = self
             .operations
@@ -204,7 +205,7 @@ impl StatsQuery {
         let mut sums: BTreeMap<(Partition, TenantNo, DestinationNo, Timestamp), AttemptCounters> =
             BTreeMap::new();
         let mut minutes = 0;
-        stats::scan_minutes(view, scope, self.since, self.until, |minute| {
+        stats::scan_minute_counters(view, scope, self.since, self.until, |minute| {
             minutes += 1;
             let MinuteStats {
                 partition,

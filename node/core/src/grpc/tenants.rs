@@ -14,7 +14,7 @@ use tonic::Request;
 
 use crate::convert;
 use crate::grpc::page::{PageRequest, truncate_page};
-use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_result_to_response};
 use crate::grpc::service;
 use crate::operations::error::ApiError;
 use crate::operations::{ApiOperations, parse};
@@ -40,20 +40,21 @@ impl tenants_server::Tenants for TenantsService {
     }
 
     async fn get_expunge(&self, request: Request<GetExpungeRequest>) -> RpcResult<GetExpungeResponse> {
-        read_response(self.operations.expunge_progress(request.into_inner()).await)
+        read_result_to_response(self.operations.expunge_progress(request.into_inner()).await)
     }
 
     async fn expunge(&self, request: Request<ExpungeTenantRequest>) -> RpcResult<ExpungeTenantResponse> {
-        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = WriteCall::new(&self.operations, request)?
+            .idempotent_if_request_id_set(|request| &request.request_id);
         call.run(ApiOperations::expunge_tenant).await
     }
 
     async fn get(&self, request: Request<GetTenantRequest>) -> RpcResult<GetTenantResponse> {
-        read_response(self.find_tenant(request.into_inner()).await)
+        read_result_to_response(self.find_tenant(request.into_inner()).await)
     }
 
     async fn list(&self, request: Request<ListTenantsRequest>) -> RpcResult<ListTenantsResponse> {
-        read_response(self.list_page(request.into_inner()).await)
+        read_result_to_response(self.list_page(request.into_inner()).await)
     }
 
     async fn update(&self, request: Request<UpdateTenantRequest>) -> RpcResult<UpdateTenantResponse> {

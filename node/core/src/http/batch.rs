@@ -47,7 +47,7 @@ pub(super) async fn publish(
     let lines = events
         .iter()
         .enumerate()
-        .map(|(index, numbered)| format!("{}\n", result_line(numbered, index, results.next())));
+        .map(|(index, numbered)| format!("{}\n", publish_result_to_json(numbered, index, results.next())));
     let lines: String = lines.collect();
     Ok(([(CONTENT_TYPE, NDJSON)], lines).into_response())
 }
@@ -59,7 +59,7 @@ pub(super) fn parse_events(
 ) -> Result<Vec<Numbered>, HttpProblem> {
     let text =
         std::str::from_utf8(body).map_err(|_| HttpProblem::invalid_field("", "the body must be UTF-8"))?;
-    check_size(tenant, event_lines::count(text))?;
+    check_count_and_tenant_length(tenant, event_lines::count(text))?;
     check_length(
         IDEMPOTENCY_KEY.as_str(),
         key.unwrap_or_default(),
@@ -104,7 +104,7 @@ pub(super) fn parse_events(
 
 /// Checks the number of events and the length of the tenant id before a batch is parsed. This limits memory use,
 /// because each event gets its own copy of the tenant id.
-pub(super) fn check_size(tenant: &str, events: usize) -> Result<(), HttpProblem> {
+pub(super) fn check_count_and_tenant_length(tenant: &str, events: usize) -> Result<(), HttpProblem> {
     let max = limits::PUBLISH_BATCH_EVENTS_MAX;
     if events > max {
         return Err(invalid_field_error(
@@ -130,7 +130,11 @@ fn invalid_field_error(field: &str, reason: String) -> HttpProblem {
     HttpProblem::from_status(&status::from_write_error(ApiError::invalid(field, reason)))
 }
 
-fn result_line(numbered: &Numbered, index: usize, result: Option<PublishResult>) -> serde_json::Value {
+fn publish_result_to_json(
+    numbered: &Numbered,
+    index: usize,
+    result: Option<PublishResult>,
+) -> serde_json::Value {
     let rejection = match result.and_then(|result| result.result) {
         Some(publish_result::Result::Accepted(receipt)) => {
             return as_json(numbered, index, Ok(json::of(&receipt)));

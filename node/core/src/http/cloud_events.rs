@@ -42,7 +42,7 @@ pub(super) fn parse_object(body: &[u8]) -> Result<CloudEvent, HttpProblem> {
 
 /// Converts an array of CloudEvents to events of this tenant.
 pub(super) fn from_batch(tenant: &str, body: &[u8]) -> Result<Vec<NewEvent>, HttpProblem> {
-    batch::check_size(tenant, json::count_top_level_items(body))?;
+    batch::check_count_and_tenant_length(tenant, json::count_top_level_items(body))?;
     let events: Vec<&RawValue> = serde_json::from_slice(body).map_err(|error| {
         HttpProblem::invalid_field("", &format!("the body is not an array of CloudEvents: {error}"))
     })?;

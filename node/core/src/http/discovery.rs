@@ -24,10 +24,10 @@ const CACHE_POLICY: &str = "public, max-age=300";
 
 /// Adds the two documents to `routes`. They take precedence, because the issuer's URL can have any path.
 pub(crate) fn add_routes(routes: Router, replica: Replica) -> Router {
-    routes.layer(middleware::from_fn_with_state(replica, serve))
+    routes.layer(middleware::from_fn_with_state(replica, serve_discovery_documents))
 }
 
-async fn serve(State(replica): State<Replica>, request: Request, next: Next) -> Response {
+async fn serve_discovery_documents(State(replica): State<Replica>, request: Request, next: Next) -> Response {
     let path = request.uri().path();
     let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
     if !is_read || !(path.ends_with(CONFIGURATION_PATH) || path.ends_with(KEYS_PATH)) {

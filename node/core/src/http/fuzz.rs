@@ -114,7 +114,7 @@ fn parses_any_query_and_headers_within_limits() {
             let Ok((parts, ())) = request.body(()).map(axum::http::Request::into_parts) else {
                 return;
             };
-            drop(publish::match_path(parts.uri.path()));
+            drop(publish::format_and_tenant_from_path(parts.uri.path()));
             compress::accepts_gzip(&parts.headers);
             assert_short_error(fields_from_headers(binding, &parts.headers, &Map::new()));
             assert_short_error(publish::event_from_raw_body(&parts, "", "", Bytes::new()));

@@ -118,7 +118,7 @@ impl HttpProblem {
     }
 
     /// Returns the status and the description.
-    pub(crate) fn into_text(self) -> (StatusCode, String) {
+    pub(crate) fn into_status_and_description(self) -> (StatusCode, String) {
         let status = StatusCode::from_u16(self.0.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         (status, self.0.detail)
     }

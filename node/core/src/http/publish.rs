@@ -33,7 +33,7 @@ pub(super) enum PublishFormat {
 }
 
 /// Returns the body format that a `POST` to this path accepts, and the tenant that the path names.
-pub(super) fn match_path(path: &str) -> Option<(PublishFormat, String)> {
+pub(super) fn format_and_tenant_from_path(path: &str) -> Option<(PublishFormat, String)> {
     let (path, form) = match path.strip_suffix(":batch") {
         Some(path) => (path, PublishFormat::Lines),
         None => (path, PublishFormat::Event),

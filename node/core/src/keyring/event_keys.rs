@@ -18,7 +18,7 @@ impl Keyring {
         if !self.can_seal() {
             return Err(SealError::NoKey);
         }
-        self.seal_with_context(event_key_context(tenant).as_bytes(), &key.0)
+        self.seal_with_context(event_key_encryption_context(tenant).as_bytes(), &key.0)
     }
 
     /// Decrypts a private event's key.
@@ -27,7 +27,7 @@ impl Keyring {
         tenant: (Partition, TenantNo),
         sealed: &Bytes,
     ) -> Result<EventKey, SealError> {
-        let plain = self.open_with_context(event_key_context(tenant).as_bytes(), sealed)?;
+        let plain = self.unseal_with_context(event_key_encryption_context(tenant).as_bytes(), sealed)?;
         plain
             .as_ref()
             .try_into()
@@ -41,6 +41,6 @@ impl Keyring {
     }
 }
 
-fn event_key_context((partition, tenant): (Partition, TenantNo)) -> String {
+fn event_key_encryption_context((partition, tenant): (Partition, TenantNo)) -> String {
     format!("pushrail event key 1\0{}\0{}", partition.number(), tenant.0)
 }

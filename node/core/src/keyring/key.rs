@@ -67,6 +67,6 @@ fn fingerprint(cipher: &XChaCha20Poly1305) -> Option<String> {
 }
 
 /// Returns the id part of a key's name, without the fingerprint.
-pub(super) fn id_from_name(name: &str) -> &str {
+pub(super) fn key_id_from_name(name: &str) -> &str {
     name.split_once(FINGERPRINT_SEPARATOR).map_or(name, |(id, _)| id)
 }

@@ -14,7 +14,7 @@ const PAGE_ROWS: usize = 1000;
 
 /// Returns the names of the encryption keys in use for stored credentials, the keys of private events and the issuer's
 /// signing keys.
-pub fn needed_keys(view: &dyn StoreReader) -> Result<BTreeSet<String>, StoreError> {
+pub fn key_names_in_use(view: &dyn StoreReader) -> Result<BTreeSet<String>, StoreError> {
     let mut names = BTreeSet::new();
     let mut note = |sealed: &Bytes| names.extend(sealing_key_name(sealed).map(str::to_owned));
     query::issuer(view)?.keys.iter().for_each(|key| note(&key.sealed));
@@ -35,7 +35,7 @@ pub fn needed_keys(view: &dyn StoreReader) -> Result<BTreeSet<String>, StoreErro
     }
     let mut after = None;
     loop {
-        let mut keys = working_keys::list(view, after.as_ref(), PAGE_ROWS)?;
+        let mut keys = working_keys::list_decryption_keys(view, after.as_ref(), PAGE_ROWS)?;
         keys.iter().for_each(|key| note(&key.sealed));
         after = keys.pop();
         if after.is_none() {

@@ -12,15 +12,15 @@ impl Keyring {
         if !self.can_seal() {
             return Err(SealError::NoKey);
         }
-        self.seal_with_context(signing_key_context(id).as_bytes(), private)
+        self.seal_with_context(signing_key_encryption_context(id).as_bytes(), private)
     }
 
     /// Decrypts a signing key.
     pub(crate) fn open_signing_key(&self, key: &SigningKey) -> Result<Bytes, SealError> {
-        self.open_with_context(signing_key_context(&key.id).as_bytes(), &key.sealed)
+        self.unseal_with_context(signing_key_encryption_context(&key.id).as_bytes(), &key.sealed)
     }
 }
 
-fn signing_key_context(id: &str) -> String {
+fn signing_key_encryption_context(id: &str) -> String {
     format!("pushrail signing key 1\0{id}")
 }

@@ -28,14 +28,17 @@ fn credential_opens_only_for_its_destination() {
     assert!(!sealed.windows(6).any(|part| part == b"secret"));
     assert_eq!(sealing_key_id(&sealed), Some("2026-a"));
     assert_eq!(
-        keyring.open(&acme, &hook, &sealed),
+        keyring.unseal(&acme, &hook, &sealed),
         Ok(Bytes::from_static(b"{\"secret\":\"whsec_x\"}"))
     );
     let rejected = Err(SealError::AuthenticationFailed {
         key: "2026-a".to_owned(),
     });
-    assert_eq!(keyring.open(&"globex".parse().unwrap(), &hook, &sealed), rejected);
-    assert_eq!(keyring.open(&acme, &"bill".parse().unwrap(), &sealed), rejected);
+    assert_eq!(
+        keyring.unseal(&"globex".parse().unwrap(), &hook, &sealed),
+        rejected
+    );
+    assert_eq!(keyring.unseal(&acme, &"bill".parse().unwrap(), &sealed), rejected);
     assert_ne!(
         keyring.seal(&acme, &hook, b"{}").unwrap(),
         keyring.seal(&acme, &hook, b"{}").unwrap(),
@@ -53,13 +56,16 @@ fn detects_tampered_credential() {
         let mut flipped = sealed.to_vec();
         flipped[index] ^= 1;
         assert!(
-            keyring.open(&acme, &hook, &flipped.into()).is_err(),
+            keyring.unseal(&acme, &hook, &flipped.into()).is_err(),
             "byte {index}"
         );
     }
     for length in 1..sealed.len() {
         let truncated = sealed.slice(..length);
-        assert!(keyring.open(&acme, &hook, &truncated).is_err(), "cut at {length}");
+        assert!(
+            keyring.unseal(&acme, &hook, &truncated).is_err(),
+            "cut at {length}"
+        );
     }
 }
 
@@ -75,12 +81,12 @@ fn first_key_seals_and_any_key_opens() {
     let new = keyring(&format!("new:{}", base64_key(2)));
     let sealed = old.seal(&acme, &hook, b"{}").unwrap();
 
-    assert_eq!(both.open(&acme, &hook, &sealed), Ok(Bytes::from_static(b"{}")));
+    assert_eq!(both.unseal(&acme, &hook, &sealed), Ok(Bytes::from_static(b"{}")));
     assert!(both.needs_resealing(&sealed));
     let resealed = both.seal(&acme, &hook, b"{}").unwrap();
     assert!(!both.needs_resealing(&resealed));
-    assert_eq!(new.open(&acme, &hook, &resealed), Ok(Bytes::from_static(b"{}")));
-    let missing = new.open(&acme, &hook, &sealed).unwrap_err();
+    assert_eq!(new.unseal(&acme, &hook, &resealed), Ok(Bytes::from_static(b"{}")));
+    let missing = new.unseal(&acme, &hook, &sealed).unwrap_err();
     assert_eq!(
         missing,
         SealError::KeyMissing {
@@ -99,9 +105,9 @@ fn detects_different_key_with_same_id() {
 
     assert_eq!(sealing_key_id(&sealed), Some("k"));
     assert_eq!(other.seal_state(&sealed), SealState::Locked);
-    assert_eq!(other.open(&acme, &hook, &sealed), mismatch);
-    assert!(other.conflicts_with(&sealed) && !original.conflicts_with(&sealed));
-    other.set_conflict(true);
+    assert_eq!(other.unseal(&acme, &hook, &sealed), mismatch);
+    assert!(other.conflicts_with_credential(&sealed) && !original.conflicts_with_credential(&sealed));
+    other.set_has_key_conflict(true);
     assert_eq!(other.seal(&acme, &hook, b"{}"), mismatch);
 }
 
@@ -116,7 +122,7 @@ fn credentials_stay_plain_until_key_is_added() {
     assert!(!none.needs_resealing(&stored) && !none.can_seal());
     let some = keyring(&format!("a:{}", base64_key(1)));
     assert!(some.needs_resealing(&stored));
-    assert_eq!(some.open(&acme, &hook, &stored), Ok(stored));
+    assert_eq!(some.unseal(&acme, &hook, &stored), Ok(stored));
 }
 
 #[test]
@@ -126,9 +132,13 @@ fn keyless_node_cannot_add_plaintext_secret() {
     let some = keyring(&format!("a:{}", base64_key(1)));
     let plain = Bytes::from_static(b"{}");
     let sealed = some.seal(&acme, &hook, b"{}").unwrap();
-    assert!(none.conflicts_with(&sealed) && !none.conflicts_with(&plain) && !some.conflicts_with(&sealed));
+    assert!(
+        none.conflicts_with_credential(&sealed)
+            && !none.conflicts_with_credential(&plain)
+            && !some.conflicts_with_credential(&sealed)
+    );
 
-    none.set_conflict(true);
+    none.set_has_key_conflict(true);
 
     assert_eq!(none.seal(&acme, &hook, b"{}"), Err(SealError::NoKey));
 }

@@ -70,8 +70,8 @@ pub(crate) struct BackfillSelection {
 }
 
 impl ApiOperations {
-    /// Like [`ApiOperations::select_backfill`], but for an API call. Only a few such calls may run filters at a time.
-    pub(crate) async fn count_backfill(
+    /// Like [`ApiOperations::select_backfill_events`], but for an API call. Only a few such calls may run filters at a time.
+    pub(crate) async fn count_backfill_events(
         &self,
         tenant: &TenantId,
         search: BackfillSearch,
@@ -80,11 +80,11 @@ impl ApiOperations {
         let _slot = slot.ok_or(ApiError::Busy {
             resource: "backfill counts, previews and route tests in progress (at most 8 for one tenant)",
         })?;
-        self.select_backfill(tenant, search).await
+        self.select_backfill_events(tenant, search).await
     }
 
     /// Examines events from the start of the range, until the range ends or the search reaches one of its limits.
-    pub(crate) async fn select_backfill(
+    pub(crate) async fn select_backfill_events(
         &self,
         id: &TenantId,
         search: BackfillSearch,
@@ -96,11 +96,11 @@ impl ApiOperations {
         };
         let mut bytes = 0;
         loop {
-            let (routing, chunk) = self.read_chunk(id, search, found.next).await?;
+            let (routing, chunk) = self.read_backfill_candidates(id, search, found.next).await?;
             if *found.revision.get_or_insert(routing.revision) != routing.revision {
                 return Ok(found);
             }
-            let filtered = self.filter_chunk(id, &routing, &chunk).await?;
+            let filtered = self.run_backfill_filters(id, &routing, &chunk).await?;
             for ((event, skip_reason), filtered) in chunk.events.iter().zip(filtered) {
                 if found.events.len() >= search.events_max || bytes >= search.bytes_max {
                     return Ok(found);
@@ -124,14 +124,14 @@ impl ApiOperations {
         }
     }
 
-    async fn read_chunk(
+    async fn read_backfill_candidates(
         &self,
         id: &TenantId,
         search: BackfillSearch,
         from: EventSeq,
     ) -> Result<(TenantRouting, BackfillCandidates), ApiError> {
         let this = self.clone();
-        let now = self.replica().lease().state_now();
+        let now = self.replica().lease().state_time_now();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             let routing = this.inner.routing.get_for_tenant(view, tenant)?;
             let range = (from, search.range.1);
@@ -143,7 +143,7 @@ impl ApiOperations {
     }
 
     /// Returns the results of each event's filters. No filter runs on an event that cannot be backfilled.
-    async fn filter_chunk(
+    async fn run_backfill_filters(
         &self,
         tenant: &TenantId,
         routing: &TenantRouting,

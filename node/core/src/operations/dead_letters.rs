@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, read_back_error};
-use crate::operations::settings::deleted_since_error;
+use crate::operations::settings::deleted_after_change_error;
 
 /// A job and its destination's id.
 #[derive(Clone, Debug)]
@@ -35,7 +35,11 @@ pub(crate) struct JobWithDestination {
 
 impl JobWithDestination {
     /// Looks up the destination's id.
-    pub(crate) fn resolve(view: &dyn StoreReader, tenant: &Tenant, job: Job) -> Result<Self, StoreError> {
+    pub(crate) fn look_up_destination_id(
+        view: &dyn StoreReader,
+        tenant: &Tenant,
+        job: Job,
+    ) -> Result<Self, StoreError> {
         let partition = Partition::for_tenant(&tenant.id);
         let name = |number| {
             let found = config::destination_by_number(view, partition, tenant.number, number)?;
@@ -69,7 +73,7 @@ impl ApiOperations {
     }
 
     /// Discards dead letters of one tenant. Returns one result for each, in order.
-    pub(crate) async fn discard(
+    pub(crate) async fn discard_dead_letters(
         &self,
         tenant: TenantId,
         deliveries: Vec<DeliveryKey>,
@@ -94,7 +98,7 @@ impl ApiOperations {
     /// Returns the storage key of each delivery id, in order. If this node does not know a delivery, the read is
     /// repeated linearizably. A delivery's key never changes, so a repeated request gets the same keys. An unknown
     /// delivery gets a key with destination number 0, which no destination has.
-    pub(crate) async fn delivery_keys(
+    pub(crate) async fn look_up_delivery_keys(
         &self,
         tenant: &TenantId,
         ids: Vec<DeliveryId>,
@@ -131,7 +135,7 @@ impl ApiOperations {
     ) -> Result<(JobWithDestination, ConsistencyToken), ApiError> {
         let tenant = command.tenant.clone();
         command.follow |=
-            command.kind != JobKind::Discard && query::format(&self.replica().view())? >= FORMAT_V3;
+            command.kind != JobKind::Discard && query::data_format(&self.replica().view())? >= FORMAT_V3;
         let proposed = self.propose(Command::StartJob(command), deadline).await?;
         self.read_back_job(deadline, &tenant, &proposed).await
     }
@@ -170,7 +174,7 @@ impl ApiOperations {
         let token = proposed.token;
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             let job = jobs::job(view, Partition::for_tenant(&tenant.id), tenant.number, number)?;
-            job.map(|job| JobWithDestination::resolve(view, tenant, job))
+            job.map(|job| JobWithDestination::look_up_destination_id(view, tenant, job))
                 .transpose()
         };
         let read = self.query_tenant_until(Freshness::AtLeast(token), deadline, tenant, query);
@@ -178,7 +182,7 @@ impl ApiOperations {
             .await
             .map_err(read_back_error)?
             .value
-            .ok_or_else(deleted_since_error)?;
+            .ok_or_else(deleted_after_change_error)?;
         Ok((job, token))
     }
 }

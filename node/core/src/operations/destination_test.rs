@@ -13,7 +13,7 @@ use bytes::Bytes;
 use pushrail_adapters::adapter::{OutgoingEvent, SendFault, SendResult, TEST_ID_PREFIX};
 use pushrail_adapters::fair_share::FairShareLimiter;
 use pushrail_adapters::http::preview::RequestPreview;
-use pushrail_adapters::send::{GRACE, send};
+use pushrail_adapters::send::{GRACE, send_catching_panics};
 use pushrail_adapters::spec::DestinationFamily;
 use pushrail_adapters::{registry, retry_statuses, rules};
 use pushrail_machine::command::{Command, RewrapCredentials, RewrappedCredential};
@@ -45,7 +45,7 @@ const TRIES_MAX: usize = 5;
 /// On whose behalf a test event is sent. The portal passes this value in a request extension, so an external caller
 /// cannot set it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum TestSender {
+pub(crate) enum TestInitiator {
     #[default]
     Pushrail,
     /// The product, if its portal has a custom name. The product's customer sees the test event, so the event mentions
@@ -53,7 +53,7 @@ pub(crate) enum TestSender {
     Product,
 }
 
-impl TestSender {
+impl TestInitiator {
     /// Returns the test event's default type, which is used if the caller specifies none.
     fn event_type(self) -> &'static str {
         match self {
@@ -64,12 +64,12 @@ impl TestSender {
 }
 
 /// Limits tests on this node.
-pub(crate) struct DestinationTester {
+pub(crate) struct DestinationTestLimiter {
     attempt_timeout: Duration,
     permits: FairShareLimiter,
 }
 
-impl DestinationTester {
+impl DestinationTestLimiter {
     /// Creates a tester whose requests have the same timeout as the node's attempts.
     pub(crate) fn new(attempt_timeout: Duration) -> Self {
         Self {
@@ -111,10 +111,10 @@ impl ApiOperations {
         id: DestinationId,
         event_type: Option<&EventType>,
         example: Option<Bytes>,
-        sender: TestSender,
+        sender: TestInitiator,
     ) -> Result<DestinationTestResult, ApiError> {
         let _slot = self
-            .tester()
+            .destination_test_limiter()
             .permits
             .try_acquire(tenant.as_str(), 1)
             .ok_or_else(too_many_tests_error)?;
@@ -124,7 +124,7 @@ impl ApiOperations {
                 return Ok(None);
             };
             let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
-            let only_fails = attempts::has_only_transient_failures(
+            let only_fails = attempts::recent_requests_failed_transiently(
                 view,
                 tenant_key,
                 destination.number,
@@ -138,12 +138,12 @@ impl ApiOperations {
             object_type: ObjectType::Destination,
             id: id.to_string(),
         })?;
-        // Order: check `is_awaiting_resume` after reading the destination. A node without any state may have received a
+        // Order: check `is_paused_after_restore` after reading the destination. A node without any state may have received a
         // restored cluster's state during that read.
-        if self.replica().is_awaiting_resume() {
+        if self.replica().is_paused_after_restore() {
             return Err(ApiError::Restored);
         }
-        let now = self.replica().lease().wall_now();
+        let now = self.replica().lease().wall_time_now();
         let event_id = format!("{TEST_ID_PREFIX}{:032x}", rand::random::<u128>());
         let body = example.unwrap_or_else(|| test_payload(sender, &tenant, &destination.id, now));
         let plain = self.decrypt_credentials(&tenant, &destination)?;
@@ -206,8 +206,12 @@ impl ApiOperations {
         // credential.
         let previous = if signs { previous } else { Vec::new() };
         let tenant_key = (Partition::for_tenant(tenant), number);
-        let net =
-            issuer::net_with_tenant_identity(self.net(), self.replica(), &self.inner.keyring, tenant_key);
+        let net = issuer::network_with_tenant_identity(
+            self.outbound_network(),
+            self.replica(),
+            &self.inner.keyring,
+            tenant_key,
+        );
         let link = match registry::open_with_previous_credentials(&spec, &previous, &net) {
             Ok(link) => link,
             Err(invalid) => return (None, SendResult::for_invalid_config(&invalid), Span::ZERO),
@@ -236,10 +240,10 @@ impl ApiOperations {
         };
         let request = link.preview_request(std::slice::from_ref(&dispatch));
         let started_at = Instant::now();
-        let time_limit: Duration = self.tester().attempt_timeout + GRACE;
+        let time_limit: Duration = self.destination_test_limiter().attempt_timeout + GRACE;
         let mut reply = SendResult::default();
         for _ in 0..TRIES_MAX {
-            reply = send(link.as_ref(), std::slice::from_ref(&dispatch), time_limit).await;
+            reply = send_catching_panics(link.as_ref(), std::slice::from_ref(&dispatch), time_limit).await;
             if reply.fault != Some(SendFault::Interrupted) {
                 break;
             }
@@ -262,16 +266,21 @@ fn classify_reply(spec: &DestinationSpec, reply: &SendResult) -> Result<(SendRes
         });
     }
     // Some destination types report a separate result for each event.
-    let reply = reply.for_event(0);
+    let reply = reply.for_event_at_index(0);
     let outcome = match registry::find_adapter(&spec.kind) {
-        Some(adapter) => retry_statuses::classify(adapter.spec(), &spec.settings, &reply),
+        Some(adapter) => retry_statuses::classify_send_result(adapter.spec(), &spec.settings, &reply),
         None => Outcome::Failed(rules::unknown_kind_failure()),
     };
     Ok((reply, outcome))
 }
 
 /// Builds the test payload, which identifies the destination and the time of the test.
-fn test_payload(sender: TestSender, tenant: &TenantId, destination: &DestinationId, now: Timestamp) -> Bytes {
+fn test_payload(
+    sender: TestInitiator,
+    tenant: &TenantId,
+    destination: &DestinationId,
+    now: Timestamp,
+) -> Bytes {
     let sent = i64::try_from(now.0)
         .ok()
         .and_then(|micros| jiff::Timestamp::from_microsecond(micros).ok());
@@ -281,7 +290,7 @@ fn test_payload(sender: TestSender, tenant: &TenantId, destination: &Destination
         "destination": destination.to_string(),
         "sent": sent.map(|sent| sent.to_string()),
     });
-    if let (TestSender::Product, Some(fields)) = (sender, body.as_object_mut()) {
+    if let (TestInitiator::Product, Some(fields)) = (sender, body.as_object_mut()) {
         fields.retain(|name, _| name != "tenant");
     }
     body.to_string().into()

@@ -237,7 +237,7 @@ impl ApiError {
 
 /// Returns the error message for a limit that was reached. `resource` names the limit. Its wording is stored in the
 /// replicated state and must not change, so this function maps it to a clearer message.
-pub(super) fn describe_limit(resource: &str, limit: u64) -> String {
+pub(super) fn limit_reached_message(resource: &str, limit: u64) -> String {
     let rule = match resource {
         "destinations of a tenant" => format!("a tenant can have at most {limit} destinations"),
         "routes of a tenant" => format!("a tenant can have at most {limit} routes"),

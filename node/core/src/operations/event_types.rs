@@ -27,25 +27,25 @@ use crate::operations::error::{ApiError, read_back_error};
 use crate::operations::settings::validator::FieldValidator;
 
 /// A registered event type with its schema and example.
-pub(crate) type TypeWithDocuments = (RegisteredType, TypeDocuments);
+pub(crate) type TypeWithSchemaAndExample = (RegisteredType, TypeDocuments);
 
 /// Returns the names of the registered event types, and of the types of a tenant's newest events.
 pub(crate) fn known_types(
     view: &dyn StoreReader,
     tenant: &Tenant,
 ) -> Result<BTreeSet<EventType>, StoreError> {
-    let mut names = event_types::recent_types(view, tenant)?;
+    let mut names = event_types::recently_published_types(view, tenant)?;
     names.extend(event_types::list_all(view)?.into_keys());
     Ok(names)
 }
 
 /// Returns a registered event type with its schema and example.
-pub(crate) fn read_type_with_documents(
+pub(crate) fn read_type_with_schema_and_example(
     view: &dyn StoreReader,
     name: &EventType,
-) -> Result<Option<TypeWithDocuments>, StoreError> {
+) -> Result<Option<TypeWithSchemaAndExample>, StoreError> {
     match event_types::find(view, name)? {
-        Some(registered) => Ok(Some((registered, event_types::documents(view, name)?))),
+        Some(registered) => Ok(Some((registered, event_types::schema_and_example(view, name)?))),
         None => Ok(None),
     }
 }
@@ -67,7 +67,9 @@ impl ApiOperations {
         };
         let type_name = name.clone();
         let found = self
-            .query(freshness, move |view| read_type_with_documents(view, &type_name))
+            .query(freshness, move |view| {
+                read_type_with_schema_and_example(view, &type_name)
+            })
             .await?;
         let reason = match found.value {
             Some((_, documents)) if !documents.example.is_empty() => return Ok(documents.example.into()),
@@ -83,7 +85,7 @@ impl ApiOperations {
         request: CreateEventTypeRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(TypeWithDocuments, ConsistencyToken), ApiError> {
+    ) -> Result<(TypeWithSchemaAndExample, ConsistencyToken), ApiError> {
         let request = UpdateEventTypeRequest {
             event_type: request.event_type,
             version: 0,
@@ -103,12 +105,12 @@ impl ApiOperations {
         request: UpdateEventTypeRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(TypeWithDocuments, ConsistencyToken), ApiError> {
+    ) -> Result<(TypeWithSchemaAndExample, ConsistencyToken), ApiError> {
         let mut validator = FieldValidator::default();
         validator.require_version(request.version);
         let has_text = request.description.is_some() || request.schema.is_some() || request.example.is_some();
         if !has_text && request.deprecated.is_none() {
-            validator.reject("description", "nothing to update: specify at least one field");
+            validator.add_error("description", "nothing to update: specify at least one field");
         }
         self.put_event_type(validator, request, actor, deadline).await
     }
@@ -124,12 +126,12 @@ impl ApiOperations {
         let request_id = validator.request_id_or_new(request.request_id);
         let name: Option<EventType> = validator.parse_id("event_type", &request.event_type);
         let command = Command::RemoveEventType(RemoveEventType {
-            name: validator.finish(name)?,
+            name: validator.into_result(name)?,
             version: request.version,
             request_id,
             actor: Some(actor),
         });
-        self.change_catalogue(command, deadline).await
+        self.propose_catalogue_change(command, deadline).await
     }
 
     /// Registers the event type if the request's version is 0, and otherwise updates it.
@@ -139,11 +141,11 @@ impl ApiOperations {
         request: UpdateEventTypeRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(TypeWithDocuments, ConsistencyToken), ApiError> {
+    ) -> Result<(TypeWithSchemaAndExample, ConsistencyToken), ApiError> {
         let request_id = validator.request_id_or_new(request.request_id);
         let name: Option<EventType> = validator.parse_id("event_type", &request.event_type);
         let mut checked = |field: &str, result: Option<Result<String, String>>| {
-            result?.map_err(|reason| validator.reject(field, reason)).ok()
+            result?.map_err(|reason| validator.add_error(field, reason)).ok()
         };
         let description = checked(
             "description",
@@ -157,7 +159,7 @@ impl ApiOperations {
             .example
             .map(|text| definition::encode_example(&definition::parse_json(&text)?));
         let example = checked("example", example);
-        let name = validator.finish(name)?;
+        let name = validator.into_result(name)?;
         let command = Command::PutEventType(PutEventType {
             name: name.clone(),
             description,
@@ -168,9 +170,9 @@ impl ApiOperations {
             request_id,
             actor: Some(actor),
         });
-        let token = self.change_catalogue(command, deadline).await?;
+        let token = self.propose_catalogue_change(command, deadline).await?;
         let read = self.query_until(Freshness::AtLeast(token), deadline, move |view| {
-            read_type_with_documents(view, &name)
+            read_type_with_schema_and_example(view, &name)
         });
         let current = read.await.map_err(read_back_error)?.value;
         Ok((
@@ -181,7 +183,7 @@ impl ApiOperations {
         ))
     }
 
-    async fn change_catalogue(
+    async fn propose_catalogue_change(
         &self,
         command: Command,
         deadline: Instant,

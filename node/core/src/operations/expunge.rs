@@ -51,7 +51,7 @@ impl ApiOperations {
         let request_id = validator.request_id_or_new(request.request_id);
         let tenant = validator.parse_id("tenant", &request.tenant);
         let command = ExpungeTenant {
-            tenant: validator.finish(tenant)?,
+            tenant: validator.into_result(tenant)?,
             request_id,
             actor,
         };

@@ -48,11 +48,11 @@ impl ReplicatedLog for Replica {
     }
 
     fn now(&self) -> Timestamp {
-        self.lease().state_now()
+        self.lease().state_time_now()
     }
 
     fn announce_proposal(&self) -> impl Send {
-        Self::announce_proposal(self)
+        Self::announce_upcoming_proposal(self)
     }
 
     async fn propose(&self, command: Command) -> Result<AppliedProposal, ProposeError> {

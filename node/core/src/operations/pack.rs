@@ -33,7 +33,7 @@ pub(crate) struct PackedCommand {
 }
 
 /// Packs events, each with its position in the caller's list.
-pub(crate) fn pack_events(events: Vec<(usize, Partition, NewEvent)>) -> Vec<PackedCommand> {
+pub(crate) fn pack_events_into_commands(events: Vec<(usize, Partition, NewEvent)>) -> Vec<PackedCommand> {
     let mut open: BTreeMap<Partition, (PackedCommand, CommandSize)> = BTreeMap::new();
     let mut full = Vec::new();
     for (index, partition, event) in events {
@@ -141,7 +141,7 @@ mod tests {
             .map(|(index, number)| (index, partition(number), event(1)))
             .collect();
 
-        let packed = pack_events(events);
+        let packed = pack_events_into_commands(events);
 
         let shape: Vec<(u16, Vec<usize>)> = packed
             .into_iter()
@@ -159,7 +159,7 @@ mod tests {
             .map(|(index, bytes)| (index, partition(1), event(bytes)))
             .collect();
 
-        let packed = pack_events(events);
+        let packed = pack_events_into_commands(events);
 
         assert_eq!(packed_indexes(packed), [vec![0, 1], vec![2], vec![3], vec![4]]);
     }
@@ -177,7 +177,7 @@ mod tests {
             })
             .collect();
 
-        let packed = pack_events(events);
+        let packed = pack_events_into_commands(events);
 
         assert_eq!(packed_indexes(packed), [vec![0, 1], vec![2], vec![3], vec![4]]);
     }

@@ -28,7 +28,7 @@ pub(super) fn parse(validator: &mut FieldValidator, field: &str, entries: &[Stri
             "must have at most {ROUTE_PATTERNS_MAX} patterns, got {count}; use a wildcard such as `order.*`, or \
              `**` for all events"
         );
-        validator.reject(field, reason);
+        validator.add_error(field, reason);
         return None;
     }
     let mut patterns: Vec<Pattern> = Vec::new();
@@ -49,7 +49,7 @@ pub(super) fn parse(validator: &mut FieldValidator, field: &str, entries: &[Stri
     } else {
         return Patterns::new(patterns);
     };
-    validator.reject(field, reason);
+    validator.add_error(field, reason);
     None
 }
 
@@ -83,7 +83,7 @@ pub(super) fn from_request(
     }
     if single.is_some_and(|single| single != list && !is_first_of(&single, &list) && Some(&single) != current)
     {
-        validator.reject(
+        validator.add_error(
             "pattern",
             "differs from the first entry of `patterns`; set only one of the two fields",
         );
@@ -172,14 +172,14 @@ impl PatternChecker {
         let before = self.known.range(..name).rev().take(8).map(EventType::as_str);
         let near = after
             .chain(before)
-            .map(|known| (differing_length(known, text), known));
+            .map(|known| (differing_part_length(known, text), known));
         let (size, nearest) = near.min().filter(|_| !pattern.has_wildcard())?;
         (size <= 2).then(|| nearest.to_owned())
     }
 }
 
 /// Returns the length of the part in which two names differ, ignoring letter case.
-fn differing_length(name: &str, other: &str) -> usize {
+fn differing_part_length(name: &str, other: &str) -> usize {
     let is_same = |(a, b): &(u8, u8)| a.eq_ignore_ascii_case(b);
     let start = name.bytes().zip(other.bytes()).take_while(is_same).count();
     let end = name
@@ -221,7 +221,7 @@ mod tests {
                 Some(&current),
             );
 
-            let read = validator.finish(read).ok().map(|read| read.to_string());
+            let read = validator.into_result(read).ok().map(|read| read.to_string());
             assert_eq!(read.as_deref(), expected, "{pattern:?} {patterns:?}");
         }
     }

@@ -42,7 +42,7 @@ pub(crate) fn prepare_event(
     now: Timestamp,
 ) -> Result<PreparedEvent, Vec<FieldError>> {
     let mut errors = Vec::new();
-    let details = details::validate_details(&incoming, now, &mut errors);
+    let details = details::validate_optional_fields(&incoming, now, &mut errors);
     let tenant: Option<TenantId> = match incoming.tenant.parse() {
         Ok(tenant) => Some(tenant),
         Err(invalid) => {

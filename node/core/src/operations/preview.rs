@@ -51,7 +51,7 @@ impl ApiOperations {
             ScriptKind::Filter => "filter",
             ScriptKind::Transform => "transform",
         };
-        if kind == ScriptKind::Filter && is_literal(source) {
+        if kind == ScriptKind::Filter && is_string_or_object_literal(source) {
             let reason = "a filter that is only a string or an object would match every event; write a JavaScript \
                        condition, such as `data.total > 100`";
             return Err(ApiError::invalid(field, reason));
@@ -116,7 +116,7 @@ impl ApiOperations {
                 let mut validator = FieldValidator::default();
                 let requested =
                     patterns::from_request(&mut validator, request.pattern.or(all), &request.patterns, None);
-                validator.finish(requested)?
+                validator.into_result(requested)?
             }
         };
         let saved_filter = saved.map_or("", |route| route.filter.as_str());
@@ -200,7 +200,7 @@ impl ApiOperations {
                 Ok(output) => {
                     response.request = output
                         .as_ref()
-                        .and_then(|output| request_head(&spec, &sample, output));
+                        .and_then(|output| preview_webhook_request(&spec, &sample, output));
                     response.result = output.map(output_to_proto);
                 }
                 Err(error) => response.error = error.to_string(),
@@ -296,7 +296,7 @@ impl ApiOperations {
 
 /// Whether a filter is a string or object literal instead of a condition. Users make this mistake in two ways: they put
 /// extra quotes around a condition, or they write an object to match against, as other products allow.
-fn is_literal(source: &str) -> bool {
+fn is_string_or_object_literal(source: &str) -> bool {
     let source = source.trim();
     let quoted =
         |quote| source.starts_with(quote) && source.ends_with(quote) && source.matches(quote).count() == 2;
@@ -323,7 +323,7 @@ fn tally_results(recent: &mut RecentEvents, events: &[ScriptEvent], results: Vec
 }
 
 /// Returns the request that would carry a transform's output to a webhook.
-fn request_head(
+fn preview_webhook_request(
     spec: &DestinationSpec,
     event: &ScriptEvent,
     output: &TransformOutput,

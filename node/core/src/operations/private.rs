@@ -15,7 +15,7 @@ use crate::operations::error::ApiError;
 
 impl ApiOperations {
     /// Validates a tenant's recipients, which are the public keys to which its private payloads are encrypted.
-    pub(super) fn validate_recipients(&self, input: &[String]) -> Result<Vec<String>, ApiError> {
+    pub(super) fn validate_recipient_keys(&self, input: &[String]) -> Result<Vec<String>, ApiError> {
         let recipients =
             private::recipients(input).map_err(|reason| ApiError::invalid("recipients", reason))?;
         if !recipients.is_empty() && !self.inner.keyring.can_seal() {
@@ -28,7 +28,7 @@ impl ApiOperations {
 
     /// Checks that a key supplied by the caller decrypts the event `id`, and encrypts that key with the cluster's
     /// keyring. Returns `None` if the caller supplied no key.
-    pub(crate) async fn accept_caller_key(
+    pub(crate) async fn verify_and_seal_event_key(
         &self,
         tenant: &TenantId,
         id: EventId,

@@ -26,9 +26,9 @@ use crate::keyring::Keyring;
 use crate::operations::OperationLimits;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::log::ReplicatedLog;
-use crate::operations::pack::{PackedCommand, pack_events};
+use crate::operations::pack::{PackedCommand, pack_events_into_commands};
 use crate::operations::prepare::{PreparedEvent, prepare_event};
-use crate::operations::query::check_format;
+use crate::operations::query::check_format_supports_command;
 use crate::operations::quotas::QuotaChecker;
 use crate::operations::routing::{FilterResults, RoutingCache, TenantRouting};
 use crate::operations::{filters, private};
@@ -97,13 +97,13 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
         events: Vec<v1::NewEvent>,
         until: Instant,
     ) -> Vec<Result<AcceptedEvent, ApiError>> {
-        let hash_key = match self.hash_key() {
+        let hash_key = match self.cluster_hash_key() {
             Ok(hash_key) => hash_key,
             Err(error) => return events.iter().map(|_| Err(error.clone())).collect(),
         };
         let now = self.log.now();
         // An older data format cannot store a trace context, which is no reason to reject the events.
-        let can_store = || query::format(&self.log.view()).is_ok_and(|format| format >= FORMAT_V3);
+        let can_store = || query::data_format(&self.log.view()).is_ok_and(|format| format >= FORMAT_V3);
         let trace = self.trace.clone().filter(|_| can_store());
         let mut results: PublishResults = Vec::new();
         let mut waiting: Vec<(usize, PreparedEvent)> = Vec::new();
@@ -171,7 +171,7 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
                 Err(error) => set_result(results, position, Err(error)),
             }
         }
-        let packed = pack_events(events);
+        let packed = pack_events_into_commands(events);
         let proposals = packed.into_iter().map(|packed| self.propose(packed, until));
         let mut moved = None;
         for (positions, outcome) in join_all(proposals).await {
@@ -234,14 +234,18 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
         let mut found = HashMap::new();
         for id in tenants {
             if !found.contains_key(id) {
-                found.insert(id.clone(), self.admit_tenant(&view, id));
+                found.insert(id.clone(), self.routing_if_within_quota(&view, id));
             }
         }
         found
     }
 
     /// Returns a tenant's routes. Fails if the tenant does not exist or has used up its quota.
-    fn admit_tenant(&self, view: &dyn StoreReader, id: &TenantId) -> Result<Arc<TenantRouting>, ApiError> {
+    fn routing_if_within_quota(
+        &self,
+        view: &dyn StoreReader,
+        id: &TenantId,
+    ) -> Result<Arc<TenantRouting>, ApiError> {
         let tenant = query::config::tenant(view, id)?.ok_or_else(|| unknown_tenant_error(id))?;
         if !self.are_notices {
             self.quotas.check(view, &tenant, self.log.now())?;
@@ -286,7 +290,7 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
         until: Instant,
     ) -> (Vec<usize>, Result<(Response, ConsistencyToken), ApiError>) {
         let command = Command::AcceptEvents(packed.command);
-        if let Err(error) = check_format(&command, &self.log.view()) {
+        if let Err(error) = check_format_supports_command(&command, &self.log.view()) {
             return (packed.indexes, Err(error));
         }
         let outcome = match timeout_at(until, self.log.propose(command)).await {
@@ -299,11 +303,11 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
         (packed.indexes, outcome)
     }
 
-    fn hash_key(&self) -> Result<u64, ApiError> {
+    fn cluster_hash_key(&self) -> Result<u64, ApiError> {
         if let Some(hash_key) = self.hash_key.get() {
             return Ok(*hash_key);
         }
-        let row = query::cluster(&self.log.view())?.ok_or(ApiError::NotFormed)?;
+        let row = query::cluster_identity(&self.log.view())?.ok_or(ApiError::NotFormed)?;
         Ok(*self.hash_key.get_or_init(|| row.hash_key))
     }
 }

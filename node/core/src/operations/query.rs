@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use pushrail_machine::command::Command;
 use pushrail_machine::query;
-use pushrail_machine::query::{cluster, config};
+use pushrail_machine::query::{cluster_identity, config};
 use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::format::FORMAT_V1;
 use pushrail_model::ids::TenantId;
@@ -51,11 +51,13 @@ impl ApiOperations {
         tenant: Option<&TenantId>,
         query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<QueryResult<T>, ApiError> {
-        let checked_query = move |view: &dyn StoreReader| match cluster(view)? {
+        let checked_query = move |view: &dyn StoreReader| match cluster_identity(view)? {
             Some(_) => query(view).map(Some),
             None => Ok(None),
         };
-        let queried = self.read(freshness, deadline, tenant, checked_query).await?;
+        let queried = self
+            .query_replica(freshness, deadline, tenant, checked_query)
+            .await?;
         let value = queried.value.ok_or_else(|| self.no_cluster_state_error())?;
         Ok(QueryResult {
             value,
@@ -80,10 +82,10 @@ impl ApiOperations {
         deadline: Instant,
         query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<QueryResult<T>, ApiError> {
-        self.read(freshness, deadline, None, query).await
+        self.query_replica(freshness, deadline, None, query).await
     }
 
-    async fn read<T: Send + 'static>(
+    async fn query_replica<T: Send + 'static>(
         &self,
         freshness: Freshness,
         deadline: Instant,
@@ -102,7 +104,9 @@ impl ApiOperations {
                 query(view).map_err(ApiError::from)
             }
         };
-        let reading = self.replica().read_prepared(freshness, deadline, prepare);
+        let reading = self
+            .replica()
+            .read_with_deferred_query(freshness, deadline, prepare);
         let queried = Box::pin(reading).await;
         let queried = queried.map_err(|error| match error {
             // A cluster that has not been formed has no leader. Report that cause instead of the missing leader.
@@ -191,13 +195,16 @@ impl ApiOperations {
 /// Checks that the cluster's data format supports a command.
 /// Order: call this before proposing the command. The data format never decreases, so the check still holds when the
 /// command is applied.
-pub(super) fn check_format(command: &Command, view: &dyn StoreReader) -> Result<(), ApiError> {
+pub(super) fn check_format_supports_command(
+    command: &Command,
+    view: &dyn StoreReader,
+) -> Result<(), ApiError> {
     let needed = command.required_format();
     // Every cluster supports the first data format, so there is no need to read the state.
     if needed == FORMAT_V1 {
         return Ok(());
     }
-    let current = query::format(view)?;
+    let current = query::data_format(view)?;
     if needed > current {
         return Err(ApiError::FormatNeeded { needed, current });
     }

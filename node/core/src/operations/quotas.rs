@@ -87,7 +87,7 @@ impl QuotaChecker {
         tenant: &Tenant,
         now: Timestamp,
     ) -> Result<u64, ApiError> {
-        let waiting = quota::count_scheduled(view, tenant)?;
+        let waiting = quota::count_scheduled_deliveries(view, tenant)?;
         let mut cached = self.lock();
         if cached.len() >= TENANTS_MAX {
             cached.clear();

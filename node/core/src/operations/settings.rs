@@ -28,7 +28,7 @@ use tokio::time::Instant;
 
 use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, read_back_error};
-use crate::operations::query::check_format;
+use crate::operations::query::check_format_supports_command;
 
 /// The time limit for a call that changes settings. It covers the proposal, the wait for the delivering nodes to apply
 /// it, and reading back the result.
@@ -69,13 +69,17 @@ impl ApiOperations {
         deadline: Instant,
     ) -> Result<AppliedProposal, ApiError> {
         let view = self.replica().view();
-        if query::cluster(&view)?.is_none() {
+        if query::cluster_identity(&view)?.is_none() {
             return Err(ApiError::NotFormed);
         }
         for command in extra_commands.iter().chain([&command]) {
-            check_format(command, &view)?;
+            check_format_supports_command(command, &view)?;
         }
-        Ok(Box::pin(self.replica().propose_together(command, extra_commands, deadline)).await?)
+        Ok(Box::pin(
+            self.replica()
+                .propose_in_same_entry(command, extra_commands, deadline),
+        )
+        .await?)
     }
 
     /// Waits until the change to a destination is in effect, so that no node starts an attempt with the previous
@@ -96,7 +100,7 @@ impl ApiOperations {
     }
 }
 
-pub(in crate::operations) fn deleted_since_error() -> ApiError {
+pub(in crate::operations) fn deleted_after_change_error() -> ApiError {
     ApiError::ReadBackFailed {
         reason: "the object has since been deleted".to_owned(),
     }

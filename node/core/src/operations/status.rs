@@ -10,7 +10,7 @@ use tonic::Status;
 use tonic::metadata::MetadataValue;
 use tonic_types::{ErrorDetails, PreconditionViolation, StatusExt as _};
 
-use crate::operations::error::{ApiError, ObjectType, describe_limit};
+use crate::operations::error::{ApiError, ObjectType, limit_reached_message};
 
 /// The retry delay for errors that a leader election may resolve.
 const RETRY_ELECTION: Duration = Duration::from_millis(500);
@@ -238,7 +238,7 @@ fn error_message(error: &ApiError) -> String {
         ApiError::KeyConflict { event } => {
             format!("the idempotency key was already used with different content, for event {event}")
         }
-        ApiError::LimitReached { resource, limit } => describe_limit(resource, *limit),
+        ApiError::LimitReached { resource, limit } => limit_reached_message(resource, *limit),
         ApiError::VersionConflict { current } => {
             format!("version mismatch: the object is now at version {current}")
         }

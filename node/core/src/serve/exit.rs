@@ -21,7 +21,7 @@ pub const FAILED: u8 = 1;
 /// that they refer to.
 pub(crate) const MISCONFIGURED: u8 = 2;
 
-pub(super) fn code_for(cause: FailureCause) -> u8 {
+pub(super) fn exit_code_for(cause: FailureCause) -> u8 {
     match cause {
         FailureCause::Disk => DISK,
         FailureCause::Damage | FailureCause::Diverged | FailureCause::Outdated => DAMAGE,
@@ -40,7 +40,7 @@ pub fn flush_and_exit(code: u8) -> ! {
 }
 
 /// Returns the message for the process log, including what the operator should do.
-pub(super) fn message_for(cause: FailureCause) -> String {
+pub(super) fn exit_message_for(cause: FailureCause) -> String {
     match cause {
         FailureCause::Disk => {
             "disk failure, exiting; check the disk before you restart this node"

@@ -27,8 +27,8 @@ pub fn main(flags: &NodeFlags, build: BuildInfo) -> ! {
             exit::flush_and_exit(exit::MISCONFIGURED);
         }
     };
-    telemetry::start(&config.log);
-    traces::start(config.node_id);
+    telemetry::start_logging(&config.log);
+    traces::start_span_export(config.node_id);
     open_files::raise_limit();
     if config.insecure_listen && !config.requires_api_keys() {
         warn!(
@@ -81,7 +81,7 @@ async fn run(config: Config, build: BuildInfo) -> u8 {
         Ok(running) => running,
         Err(error) => {
             let code = match &error {
-                ServeError::Replica(error) => exit::code_for(error.cause()),
+                ServeError::Replica(error) => exit::exit_code_for(error.cause()),
                 ServeError::SingleNode(error) => error.exit_code(),
                 ServeError::Egress(_)
                 | ServeError::Net(_)
@@ -100,13 +100,13 @@ async fn run(config: Config, build: BuildInfo) -> u8 {
     let code = tokio::select! {
         failure = running.wait_for_failure() => {
             if failure.cause != FailureCause::Removed {
-                error!(why = %failure, "{}", exit::message_for(failure.cause));
-                return exit::code_for(failure.cause);
+                error!(why = %failure, "{}", exit::exit_message_for(failure.cause));
+                return exit::exit_code_for(failure.cause);
             }
             // This node was removed from the cluster on purpose, so shut down gracefully. Clients may still have calls
             // in progress.
-            info!(why = %failure, "{}", exit::message_for(failure.cause));
-            exit::code_for(failure.cause)
+            info!(why = %failure, "{}", exit::exit_message_for(failure.cause));
+            exit::exit_code_for(failure.cause)
         }
         () = stop_signal() => exit::STOPPED,
     };
@@ -125,11 +125,11 @@ async fn run(config: Config, build: BuildInfo) -> u8 {
         () = running.stop() => code,
         () = tokio::time::sleep(stop_within) => {
             error!("the node could not close its files in time, so its disk may be hung; exiting anyway");
-            exit::code_for(FailureCause::Disk)
+            exit::exit_code_for(FailureCause::Disk)
         }
         failure = broken => {
-            error!(why = %failure, "{}", exit::message_for(failure.cause));
-            exit::code_for(failure.cause)
+            error!(why = %failure, "{}", exit::exit_message_for(failure.cause));
+            exit::exit_code_for(failure.cause)
         }
         () = stop_signal() => {
             warn!("received a second stop signal; exiting immediately");

@@ -8,7 +8,7 @@ use pushrail_raft::status::MemberStatus;
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
-use crate::delivery::OtherMembers;
+use crate::delivery::OtherMemberPresence;
 use crate::serve::RunningNode;
 
 /// How long calls in progress may take to finish when the node stops. This is longer than any response takes.
@@ -26,15 +26,15 @@ impl RunningNode {
         let started_at = Instant::now();
         info!(node = %self.config.node_id, ?limit, "node stopping");
         // Order: stop the supervisor first, so that it does not treat the tasks that now exit as failures.
-        self.supervisor.stop();
+        self.supervisor.allow_task_exits();
         self.readiness.mark_stopping();
         self.health_task.abort();
         self.services.report_stopping().await;
         self.replica.report_leaving();
         let other_members = if self.replica.status().members.len() > 1 {
-            OtherMembers::Some
+            OtherMemberPresence::Some
         } else {
-            OtherMembers::None
+            OtherMemberPresence::None
         };
         // Order: stop the gRPC port and delivery before the replica, because calls in progress and finished attempts
         // still need it.
@@ -43,8 +43,8 @@ impl RunningNode {
             self.delivery
                 .stop(limit, other_members, await_quorum_loss(self.replica.clone()))
         );
-        if other_members == OtherMembers::Some {
-            await_other_nodes(&self.replica, limit.saturating_sub(started_at.elapsed())).await;
+        if other_members == OtherMemberPresence::Some {
+            await_other_stopping_nodes(&self.replica, limit.saturating_sub(started_at.elapsed())).await;
         }
         // Order: stop the HTTP port before the replica too, because HTTP calls need the replica. The port was kept open
         // up to this point so that it could serve health checks.
@@ -60,7 +60,7 @@ impl RunningNode {
 
 /// Keeps this node in the Raft cluster while other stopping nodes record their attempts. Without this node, they might
 /// lack the majority that recording needs.
-async fn await_other_nodes(replica: &Replica, limit: Duration) {
+async fn await_other_stopping_nodes(replica: &Replica, limit: Duration) {
     replica.report_attempts_recorded();
     let others_record = async {
         // `cluster_status` fails if there is no leader. The majority is then already lost, so waiting does not help.
@@ -69,7 +69,7 @@ async fn await_other_nodes(replica: &Replica, limit: Duration) {
                 let report = member.report.as_ref().filter(|(_, ago)| *ago < LEASE_DURATION);
                 report.is_some_and(|(report, _)| report.leaving && !report.attempts_recorded)
             };
-            let me = replica.node();
+            let me = replica.node_id();
             if !status
                 .members
                 .iter()

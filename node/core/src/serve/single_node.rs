@@ -11,7 +11,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use pushrail_raft::directory::{SECRETS_DIR, discard_interrupted, has_identity};
+use pushrail_raft::directory::{SECRETS_DIR, discard_partly_created_node, has_identity};
 use pushrail_raft::error::{InitError, StartError};
 use pushrail_raft::replica::Replica;
 use pushrail_raft::types::NodeAddresses;
@@ -34,13 +34,13 @@ const FORM_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The data directory of a single node. No other single node can use it until this value is dropped.
-pub(super) struct SingleNode {
+pub(super) struct SingleNodeDir {
     data_dir: PathBuf,
     is_forming: bool,
     _lock: File,
 }
 
-impl SingleNode {
+impl SingleNodeDir {
     /// Checks the data directory, and generates the files that the node needs to start.
     pub(super) fn prepare(config: &Config) -> Result<Self, SingleNodeError> {
         let root = &config.data_dir;
@@ -56,7 +56,7 @@ impl SingleNode {
         let is_forming = marker.try_exists().map_err(failed)? || !has_identity(root);
         if is_forming {
             create_first_start_marker(config, &marker)?;
-            discard_interrupted(root).map_err(failed)?;
+            discard_partly_created_node(root).map_err(failed)?;
             files::generate_keys(config)?;
         } else if config.generates_key_ring() && !secrets.join(KEY_RING).try_exists().map_err(failed)? {
             return Err(SingleNodeError::KeyRingMissing(secrets.join(KEY_RING)));
@@ -85,7 +85,7 @@ impl SingleNode {
             return Ok(());
         }
         let [peer, client, http] = listen_addresses.map(|address| reachable_address(address).to_string());
-        let sole_member = BTreeMap::from([(replica.node(), NodeAddresses { peer, client, http })]);
+        let sole_member = BTreeMap::from([(replica.node_id(), NodeAddresses { peer, client, http })]);
         let until = Instant::now() + FORM_TIMEOUT;
         loop {
             let status = replica.status();
@@ -95,7 +95,7 @@ impl SingleNode {
                 1 => status.members.into_iter().collect(),
                 _ => break,
             };
-            match replica.init(members).await {
+            match replica.init_cluster(members).await {
                 Ok(()) => break,
                 Err(
                     InitError::AlreadyInitialised

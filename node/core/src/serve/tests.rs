@@ -147,7 +147,7 @@ impl TestNode {
             http: nowhere(),
         };
         let members = BTreeMap::from([(NodeId(1), addresses)]);
-        replica.init(members).await.unwrap();
+        replica.init_cluster(members).await.unwrap();
         let tenant = Command::PutTenant(PutTenant {
             id: tenant_id(),
             description: String::new(),
@@ -165,7 +165,7 @@ impl TestNode {
             spec: DestinationSpec {
                 kind: "webhook".to_owned(),
                 settings: format!("{{\"url\":\"http://{address}/in\"}}").into(),
-                credential: registry::fill_credential("webhook", b"{}").unwrap(),
+                credential: registry::add_generated_credential_fields("webhook", b"{}").unwrap(),
                 retry,
                 concurrency: 16,
                 ..DestinationSpec::default()
@@ -235,7 +235,9 @@ impl TestNode {
 
     fn delivery_history(&self, event: EventId) -> Option<(DeliveryState, Vec<AttemptRecord>)> {
         let view = self.running.replica().view();
-        let explained = query::event::explain(&view, self.tenant.number, event, usize::MAX).unwrap()?;
+        let explained =
+            query::event::load_with_delivery_history(&view, self.tenant.number, event, usize::MAX)
+                .unwrap()?;
         let delivery = explained.deliveries.into_iter().next()?;
         Some((delivery.delivery.state, delivery.attempts))
     }
@@ -341,7 +343,7 @@ async fn pause_survives_restart_until_resumed() {
     world.running = start_node(dir.path(), &world.clock).await;
     let replica = world.running.replica().clone();
     eventually("it leads again and owns its shards", || {
-        let report = replica.leadership()?.members.first()?.report.clone()?;
+        let report = replica.leader_view()?.members.first()?.report.clone()?;
         (report.work.shards == 1024 && report.work.depth == 1).then_some(())
     })
     .await;

@@ -38,11 +38,14 @@ const FIRST_ASSIGNMENT_WAIT: Duration = Duration::from_secs(1);
 pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
     let mut stability = StabilityTracker::default();
     let mut rebalancer = LoadRebalancer::default();
-    let mut changes = replica.subscribe_changes();
+    let mut changes = replica.subscribe_change_hints();
     let mut assignment: BTreeMap<ShardId, Ownership> = BTreeMap::new();
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let Some(leadership) = replica.leadership().filter(|_| !replica.is_awaiting_resume()) else {
+        let Some(leadership) = replica
+            .leader_view()
+            .filter(|_| !replica.is_paused_after_restore())
+        else {
             stability = StabilityTracker::default();
             continue;
         };
@@ -56,10 +59,13 @@ pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
                 .filter(|member| member.voter)
                 .all(|member| member.last_seen.is_some() && !is_behind(member)),
             led_for: now.saturating_duration_since(leadership.since),
-            stable_for: stability.observe(&eligible_members(&live, &leadership.members), now),
+            stable_for: stability.observe_live_members(&eligible_members(&live, &leadership.members), now),
         };
         let is_shard = |hint: &Hint| matches!(hint, Hint::Shard(_));
-        if changes.take().is_none_or(|hints| hints.iter().any(is_shard)) {
+        if changes
+            .take_hints()
+            .is_none_or(|hints| hints.iter().any(is_shard))
+        {
             // Read the assignment on a blocking thread. Its rows are few and usually in memory, but the store may
             // block.
             let view = replica.view();
@@ -94,13 +100,13 @@ async fn apply_moves(
         .filter_map(|shard_move| assignment.get(&shard_move.shard))
         .map(|ownership| ownership.owner)
         .collect();
-    let Some(giving) = replica.begin_reassignment(term, &losing) else {
+    let Some(giving) = replica.block_leases_for_reassignment(term, &losing) else {
         debug!("a node came back before its shards were reassigned; recomputing the assignment");
         return;
     };
     for moves in moves.chunks(MOVES_MAX) {
         if !propose_moves(replica, term, moves).await {
-            await_pending(replica, term).await;
+            await_pending_proposals(replica, term).await;
         }
     }
     // Order: drop the guard only after this node has applied the moves. Until then, it keeps the previous owners from
@@ -109,10 +115,10 @@ async fn apply_moves(
 }
 
 /// Waits until every pending proposal has been applied, or until another node becomes the leader.
-async fn await_pending(replica: &Replica, term: u64) {
+async fn await_pending_proposals(replica: &Replica, term: u64) {
     let last = replica.status().last_log;
     while replica
-        .leadership()
+        .leader_view()
         .is_some_and(|leadership| leadership.term == term)
         && replica.status().applied < last
     {
@@ -327,7 +333,7 @@ struct StabilityTracker {
 }
 
 impl StabilityTracker {
-    fn observe(&mut self, live: &BTreeSet<NodeId>, now: Instant) -> Duration {
+    fn observe_live_members(&mut self, live: &BTreeSet<NodeId>, now: Instant) -> Duration {
         if self.live != *live {
             self.live.clone_from(live);
             self.since = None;

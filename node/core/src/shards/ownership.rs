@@ -41,7 +41,7 @@ impl NodeShards {
     }
 
     /// Notes the current owner of a shard, and returns what changed for this node.
-    pub(crate) fn observe(&mut self, shard: ShardId, ownership: Option<Ownership>) -> OwnershipChange {
+    pub(crate) fn observe_owner(&mut self, shard: ShardId, ownership: Option<Ownership>) -> OwnershipChange {
         let Some(ownership) = ownership.filter(|ownership| ownership.owner == self.node) else {
             return match self.held.remove(&shard) {
                 Some(_) => OwnershipChange::Lost,
@@ -65,7 +65,7 @@ impl NodeShards {
     }
 
     /// All shards that this node owns, including those that it must release.
-    pub(crate) fn all(&self) -> impl Iterator<Item = ShardId> + '_ {
+    pub(crate) fn owned_shards(&self) -> impl Iterator<Item = ShardId> + '_ {
         self.held.keys().copied()
     }
 
@@ -75,7 +75,7 @@ impl NodeShards {
     }
 
     /// The shards to release, with their epochs.
-    pub(crate) fn leaving_shards(&self) -> impl Iterator<Item = (ShardId, Epoch)> + '_ {
+    pub(crate) fn shards_to_release(&self) -> impl Iterator<Item = (ShardId, Epoch)> + '_ {
         self.held
             .iter()
             .filter(|(_, held)| held.leaving)
@@ -83,7 +83,7 @@ impl NodeShards {
     }
 
     /// Whether this node must release a shard.
-    pub(crate) fn is_leaving(&self, shard: ShardId) -> bool {
+    pub(crate) fn must_release(&self, shard: ShardId) -> bool {
         self.held.get(&shard).is_some_and(|held| held.leaving)
     }
 
@@ -98,7 +98,7 @@ impl NodeShards {
     }
 
     /// Returns the next shard after `shard` that this node delivers for, wrapping around at the end.
-    pub(crate) fn next_after(&self, shard: Option<ShardId>) -> Option<ShardId> {
+    pub(crate) fn next_delivering_after(&self, shard: Option<ShardId>) -> Option<ShardId> {
         let delivers = |(shard, held): (&ShardId, &HeldShard)| (!held.leaving).then_some(*shard);
         let above = self
             .held
@@ -143,7 +143,11 @@ mod tests {
             (owned_by(1, 6, None), OwnershipChange::Gained),
         ];
         for (row, (ownership, expected)) in steps.into_iter().enumerate() {
-            assert_eq!(node_shards.observe(shard(7), ownership), expected, "row {row}");
+            assert_eq!(
+                node_shards.observe_owner(shard(7), ownership),
+                expected,
+                "row {row}"
+            );
         }
         assert!(node_shards.is_delivering(shard(7)));
     }
@@ -151,11 +155,11 @@ mod tests {
     #[test]
     fn leaving_shard_stops_delivering() {
         let mut node_shards = NodeShards::new(THIS_NODE);
-        node_shards.observe(shard(1), owned_by(1, 5, Some(2)));
-        node_shards.observe(shard(2), owned_by(1, 6, None));
+        node_shards.observe_owner(shard(1), owned_by(1, 5, Some(2)));
+        node_shards.observe_owner(shard(2), owned_by(1, 6, None));
 
         assert_eq!(
-            node_shards.leaving_shards().collect::<Vec<_>>(),
+            node_shards.shards_to_release().collect::<Vec<_>>(),
             [(shard(1), Epoch(5))]
         );
         assert!(!node_shards.is_delivering(shard(1)));
@@ -166,13 +170,13 @@ mod tests {
     fn next_after_wraps_around() {
         let mut node_shards = NodeShards::new(THIS_NODE);
         for number in [0, 3, 9] {
-            node_shards.observe(shard(number), owned_by(1, 1, None));
+            node_shards.observe_owner(shard(number), owned_by(1, 1, None));
         }
 
         let mut at = None;
         let mut visited = Vec::new();
         for _ in 0..4 {
-            at = node_shards.next_after(at);
+            at = node_shards.next_delivering_after(at);
             visited.extend(at);
         }
 

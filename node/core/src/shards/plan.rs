@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use pushrail_model::ids::NodeId;
 use pushrail_model::shard::{Partition, ShardId};
 
-use crate::shards::slots::SlotCounts;
-use crate::shards::spread::spread_extras;
+use crate::shards::slots::ShardCountsBySlot;
+use crate::shards::spread::spread_extra_shards;
 
 /// Returns the shards that should move, with their new nodes. `assignment` maps each shard to its owner, or to its next
 /// owner if it is already being moved. A shard is unassigned if it is missing from `assignment` or its node is not
@@ -59,9 +59,9 @@ pub fn plan_moves(
         .values()
         .map(|partition_shards| partition_shards.shard_count() % nodes.len())
         .collect();
-    let spread = spread_extras(&keeps, &extras, nodes.len());
+    let spread = spread_extra_shards(&keeps, &extras, nodes.len());
 
-    let mut slots = SlotCounts::from_assignment(assignment);
+    let mut slots = ShardCountsBySlot::from_assignment(assignment);
     partitions
         .values()
         .zip(&spread)
@@ -108,7 +108,7 @@ impl PartitionShards {
         &self,
         nodes: &[NodeId],
         extra: &[bool],
-        slots: &mut SlotCounts,
+        slots: &mut ShardCountsBySlot,
     ) -> Vec<(ShardId, NodeId)> {
         let base = self.shard_count() / nodes.len();
         let target = |index: usize| base + usize::from(extra.get(index).copied().unwrap_or(false));
@@ -131,7 +131,13 @@ impl PartitionShards {
         // shards with the same slot, relative to the other nodes.
         while let Some((_, surplus_index, lacking_index)) = (0..surplus.len())
             .flat_map(|shard| (0..lacking.len()).map(move |node| (shard, node)))
-            .map(|(shard, node)| (slots.excess(surplus[shard], lacking[node], nodes), shard, node))
+            .map(|(shard, node)| {
+                (
+                    slots.excess_over_average(surplus[shard], lacking[node], nodes),
+                    shard,
+                    node,
+                )
+            })
             .min()
         {
             let shard = surplus.swap_remove(surplus_index);

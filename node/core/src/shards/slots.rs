@@ -17,9 +17,9 @@ const DIFFERENCE_MAX: i32 = 3;
 pub(crate) type ShardSwap = [(ShardId, NodeId); 2];
 
 /// The number of shards of each slot that each node has.
-pub(crate) struct SlotCounts(BTreeMap<NodeId, [i32; SLOTS as usize]>);
+pub(crate) struct ShardCountsBySlot(BTreeMap<NodeId, [i32; SLOTS as usize]>);
 
-impl SlotCounts {
+impl ShardCountsBySlot {
     pub(crate) fn from_assignment(assignment: &BTreeMap<ShardId, NodeId>) -> Self {
         let mut counts = Self(BTreeMap::new());
         assignment
@@ -35,7 +35,7 @@ impl SlotCounts {
 
     /// Considers the shards that have the same slot as `shard`. Returns a measure of how many more of them `node` owns
     /// than the average node in `nodes`.
-    pub(crate) fn excess(&self, shard: ShardId, node: NodeId, nodes: &[NodeId]) -> i32 {
+    pub(crate) fn excess_over_average(&self, shard: ShardId, node: NodeId, nodes: &[NodeId]) -> i32 {
         let own = self.get(shard, node);
         nodes.iter().map(|other| own - self.get(shard, *other)).sum()
     }
@@ -62,13 +62,13 @@ fn slot_index(shard: ShardId) -> usize {
 /// Returns up to `swaps_max` swaps that improve the slots whose shards are unevenly spread over the nodes. The shards
 /// in `pinned` are never moved.
 ///
-/// Each swap lowers the sum of the squares of the counts in `SlotCounts`, so repeated calls eventually return no swaps.
+/// Each swap lowers the sum of the squares of the counts in `ShardCountsBySlot`, so repeated calls eventually return no swaps.
 pub(crate) fn plan_swaps(
     assignment: &BTreeMap<ShardId, NodeId>,
     pinned: &BTreeSet<ShardId>,
     swaps_max: usize,
 ) -> Vec<ShardSwap> {
-    let mut counts = SlotCounts::from_assignment(assignment);
+    let mut counts = ShardCountsBySlot::from_assignment(assignment);
     if ShardId::all()
         .take(SLOTS.into())
         .all(|shard| counts.is_even(shard))
@@ -102,7 +102,7 @@ pub(crate) fn plan_swaps(
 
 /// Returns the two shards whose swap improves the spread the most, each with its current node. The first shard belongs
 /// to a slot that is unevenly spread.
-fn best_swap(shards: &[(ShardId, NodeId)], counts: &SlotCounts) -> Option<[(ShardId, NodeId); 2]> {
+fn best_swap(shards: &[(ShardId, NodeId)], counts: &ShardCountsBySlot) -> Option<[(ShardId, NodeId); 2]> {
     let gain = |(shard, from): (ShardId, NodeId), to| counts.get(shard, from) - counts.get(shard, to) - 1;
     let uneven = shards.iter().filter(|(shard, _)| !counts.is_even(*shard));
     let pairs = uneven.flat_map(|first| shards.iter().map(move |other| [*first, *other]));
@@ -128,7 +128,7 @@ mod tests {
     }
 
     fn is_even(assignment: &BTreeMap<ShardId, NodeId>) -> bool {
-        let counts = SlotCounts::from_assignment(assignment);
+        let counts = ShardCountsBySlot::from_assignment(assignment);
         ShardId::all().all(|shard| counts.is_even(shard))
     }
 

@@ -7,7 +7,7 @@
 /// Returns, for each partition and node, whether the node gets one of the partition's extra shards. `keeps[p][n]` is
 /// true if giving an extra shard of partition `p` to node `n` saves a move. `extras[p]` is the number of extra shards
 /// of `p`, which is less than the number of nodes.
-pub(crate) fn spread_extras(keeps: &[Vec<bool>], extras: &[usize], nodes: usize) -> Vec<Vec<bool>> {
+pub(crate) fn spread_extra_shards(keeps: &[Vec<bool>], extras: &[usize], nodes: usize) -> Vec<Vec<bool>> {
     let total: usize = extras.iter().sum();
     let fair_share = total / nodes.max(1);
     let mut flow = MinCostFlow {
@@ -18,7 +18,7 @@ pub(crate) fn spread_extras(keeps: &[Vec<bool>], extras: &[usize], nodes: usize)
     };
     for (partition, count) in extras.iter().enumerate() {
         for _ in 0..*count {
-            flow.assign_extra(partition);
+            flow.assign_extra_shard(partition);
         }
     }
     flow.assigned
@@ -76,7 +76,7 @@ impl MinCostFlow<'_> {
     }
 
     /// Assigns one extra shard of `partition` at the lowest cost. Earlier assignments are changed if that is cheaper.
-    fn assign_extra(&mut self, partition: usize) {
+    fn assign_extra_shard(&mut self, partition: usize) {
         let steps = self.cheapest_steps(partition);
         let end = (0..self.extras_per_node.len())
             .filter_map(|node| {
@@ -186,7 +186,7 @@ mod tests {
             let keeps: Vec<Vec<bool>> = seed.iter().map(|(row, _)| row[..nodes].to_vec()).collect();
             let extras: Vec<usize> = seed.iter().map(|(_, extra)| extra % nodes).collect();
 
-            let spread = spread_extras(&keeps, &extras, nodes);
+            let spread = spread_extra_shards(&keeps, &extras, nodes);
 
             let saved: usize = spread
                 .iter()

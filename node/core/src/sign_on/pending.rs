@@ -37,12 +37,12 @@ impl PendingSignIn {
             "{} {} {} {} {}",
             self.expires_seconds, self.state, self.nonce, self.verifier, self.next
         );
-        Some(URL_SAFE_NO_PAD.encode(keyring.seal_sign_on(plain.as_bytes())?))
+        Some(URL_SAFE_NO_PAD.encode(keyring.seal_sign_on_state(plain.as_bytes())?))
     }
 
     /// Reads a cookie. Returns `None` if it has expired, or if no node of this cluster created it.
     pub(super) fn from_cookie(cookie: &str, keyring: &Keyring, now_seconds: i64) -> Option<Self> {
-        let plain = keyring.open_sign_on(&URL_SAFE_NO_PAD.decode(cookie).ok()?.into())?;
+        let plain = keyring.open_sign_on_state(&URL_SAFE_NO_PAD.decode(cookie).ok()?.into())?;
         let mut fields = std::str::from_utf8(&plain).ok()?.splitn(5, ' ');
         let pending = Self {
             expires_seconds: fields.next()?.parse().ok()?,

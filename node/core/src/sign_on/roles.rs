@@ -21,7 +21,7 @@ pub(crate) struct SsoUser {
 impl SsoUser {
     /// Returns the person's name in the change log. An API key's id cannot contain a colon, so no caller with a key can
     /// appear under such a name.
-    pub(crate) fn name(&self) -> String {
+    pub(crate) fn change_log_name(&self) -> String {
         format!("sso:{}", self.subject)
     }
 }

@@ -61,11 +61,11 @@ impl LogQueue {
         waiting.lines.push_back(line.to_owned());
         drop(waiting);
         self.changed.notify_all();
-        self.count_dropped(dropped);
+        self.record_dropped_lines(dropped);
     }
 
     /// Writes lines for as long as the process lives.
-    pub(super) fn write_to(&self, mut out: impl Write) {
+    pub(super) fn run_write_loop(&self, mut out: impl Write) {
         let mut reported = 0;
         let mut torn = false;
         loop {
@@ -73,7 +73,7 @@ impl LogQueue {
             let written = write_line(&mut out, &line, &mut torn);
             self.finish_write();
             if written.is_err() {
-                self.count_dropped(1);
+                self.record_dropped_lines(1);
                 continue;
             }
             let dropped = self.dropped_count();
@@ -116,7 +116,7 @@ impl LogQueue {
         self.changed.notify_all();
     }
 
-    fn count_dropped(&self, lines: u64) {
+    fn record_dropped_lines(&self, lines: u64) {
         if lines > 0 {
             let all = self.dropped.fetch_add(lines, Ordering::Relaxed) + lines;
             counter!(LOG_LINES_DROPPED_TOTAL).absolute(all);
@@ -179,7 +179,7 @@ mod tests {
     fn queue_with_pipe() -> (&'static LogQueue, Receiver<Vec<u8>>) {
         let queue: &LogQueue = Box::leak(Box::new(LogQueue::new()));
         let (sender, receiver) = sync_channel(0);
-        std::thread::spawn(move || queue.write_to(BlockingWriter(sender)));
+        std::thread::spawn(move || queue.run_write_loop(BlockingWriter(sender)));
         (queue, receiver)
     }
 

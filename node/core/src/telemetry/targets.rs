@@ -88,14 +88,14 @@ const MOVED: &[(&str, &str)] = &[
 
 /// Returns the filter with added directives. For each moved module that the filter names by its old path, a directive
 /// for the module's current path is added.
-pub(super) fn with_current_paths(filter: &str) -> String {
+pub(super) fn with_moved_module_directives(filter: &str) -> String {
     let mut directives: Vec<_> = filter.split(',').map(split_target).collect();
     // Order: if two directives name the same path, the later one takes effect. So put the general directives first,
     // then the specific ones, and the operator's original filter last.
     directives.sort_by_key(|(target, _)| target.len());
     let added = directives
         .into_iter()
-        .flat_map(|(target, rest)| current_paths(target).map(move |path| format!("{path}{rest},")));
+        .flat_map(|(target, rest)| current_module_paths(target).map(move |path| format!("{path}{rest},")));
     added.chain([filter.to_owned()]).collect()
 }
 
@@ -105,7 +105,7 @@ fn split_target(directive: &str) -> (&str, &str) {
 }
 
 /// Returns the current paths of `target` and of the modules within it, if they have moved outside `target`.
-fn current_paths(target: &str) -> impl Iterator<Item = String> {
+fn current_module_paths(target: &str) -> impl Iterator<Item = String> {
     let paths = MOVED
         .iter()
         .filter_map(move |(old, new)| match target.strip_prefix(old) {

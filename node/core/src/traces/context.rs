@@ -72,8 +72,8 @@ fn parse_tracestate(headers: &HeaderMap) -> Option<String> {
         for entry in listed.filter(|entry| !entry.is_empty()) {
             let (key, value) = entry.split_once('=')?;
             if entries.len() == ENTRIES_MAX
-                || !is_valid_key(key)
-                || !is_valid_value(value)
+                || !is_valid_tracestate_key(key)
+                || !is_valid_tracestate_value(value)
                 || keys.contains(&key)
             {
                 return None;
@@ -89,14 +89,14 @@ fn parse_tracestate(headers: &HeaderMap) -> Option<String> {
     Some(entries.join(","))
 }
 
-fn is_valid_key(key: &str) -> bool {
+fn is_valid_tracestate_key(key: &str) -> bool {
     let is_plain = |next: char| next.is_ascii_lowercase() || next.is_ascii_digit();
     key.len() <= PART_BYTES_MAX
         && key.starts_with(is_plain)
         && key.chars().all(|next| is_plain(next) || "_-*/@".contains(next))
 }
 
-fn is_valid_value(value: &str) -> bool {
+fn is_valid_tracestate_value(value: &str) -> bool {
     let is_allowed = |byte: u8| (b' '..=b'~').contains(&byte) && byte != b'=';
     (1..=PART_BYTES_MAX).contains(&value.len()) && value.bytes().all(is_allowed)
 }

@@ -36,13 +36,13 @@ const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 
 type SetupError = Box<dyn std::error::Error + Send + Sync>;
 /// The latest connection error of the HTTP client. The OTLP exporter reports all such errors in the same words.
-type LatestError = Arc<Mutex<Option<String>>>;
+type LatestConnectionError = Arc<Mutex<Option<String>>>;
 
 /// Exports the spans of a queue.
 pub(super) struct BatchExporter {
     otlp: SpanExporter,
     timeout: Duration,
-    latest_error: LatestError,
+    latest_error: LatestConnectionError,
 }
 
 impl BatchExporter {
@@ -55,7 +55,7 @@ impl BatchExporter {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()?;
-        let latest_error = LatestError::default();
+        let latest_error = LatestConnectionError::default();
         let mut otlp = {
             let _entered = runtime.enter();
             match settings.protocol {
@@ -87,7 +87,7 @@ impl BatchExporter {
                 ("exported", 0)
             };
             counter!(TRACE_SPANS_TOTAL, "outcome" => outcome).increment(spans);
-            let newly_lost = failed + queue.take_dropped();
+            let newly_lost = failed + queue.take_dropped_count();
             lost += newly_lost;
             if newly_lost > 0 && warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
                 let error = error.as_deref().unwrap_or("the queue of spans was full");
@@ -152,7 +152,7 @@ fn build_grpc_exporter(settings: &ExportSettings) -> Result<SpanExporter, SetupE
 
 fn build_http_exporter(
     settings: &ExportSettings,
-    latest_error: LatestError,
+    latest_error: LatestConnectionError,
 ) -> Result<SpanExporter, SetupError> {
     let mut tls = trust::tls_config(trust::parse_certificates(&settings.authorities)?)?;
     if let Some(client) = &settings.client_certificate {
@@ -184,7 +184,7 @@ fn build_http_exporter(
 struct CollectorClient {
     client: reqwest::Client,
     headers: HeaderMap,
-    latest_error: LatestError,
+    latest_error: LatestConnectionError,
 }
 
 impl CollectorClient {

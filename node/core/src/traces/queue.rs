@@ -25,7 +25,7 @@ pub(super) struct SpanQueue {
 #[derive(Default)]
 struct SpanQueueState {
     spans: VecDeque<SpanData>,
-    /// The spans that were dropped since the last call of `take_dropped`.
+    /// The spans that were dropped since the last call of `take_dropped_count`.
     dropped: u64,
     is_closed: bool,
     is_drained: bool,
@@ -82,7 +82,7 @@ impl SpanQueue {
     }
 
     /// Returns the number of spans that were dropped since the previous call.
-    pub(super) fn take_dropped(&self) -> u64 {
+    pub(super) fn take_dropped_count(&self) -> u64 {
         std::mem::take(&mut self.lock().dropped)
     }
 

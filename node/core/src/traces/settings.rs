@@ -93,12 +93,12 @@ impl ExportSettings {
     ) -> Result<Option<Self>, TracesError> {
         let variables = EnvVars::new(variables);
         let switch = [("true", true), ("false", false)];
-        if variables.get("OTEL_SDK_DISABLED")?.parse_choice(&switch)? == Some(true) {
+        if variables.get("OTEL_SDK_DISABLED")?.parse_one_of(&switch)? == Some(true) {
             return Ok(None);
         }
         let is_on = variables
             .get("OTEL_TRACES_EXPORTER")?
-            .parse_choice(&[("otlp", true), ("none", false)])?;
+            .parse_one_of(&[("otlp", true), ("none", false)])?;
         if !is_on.unwrap_or(!variables.get_otlp("ENDPOINT")?.value.is_empty()) {
             return Ok(None);
         }
@@ -108,9 +108,9 @@ impl ExportSettings {
         ];
         let protocol = variables
             .get_otlp("PROTOCOL")?
-            .parse_choice(&protocols)?
+            .parse_one_of(&protocols)?
             .unwrap_or(OtlpProtocol::Http);
-        let is_insecure = variables.get_otlp("INSECURE")?.parse_choice(&switch)?;
+        let is_insecure = variables.get_otlp("INSECURE")?.parse_one_of(&switch)?;
         let scheme = if is_insecure == Some(true) {
             "http"
         } else {
@@ -118,7 +118,7 @@ impl ExportSettings {
         };
         let is_compressed = variables
             .get_otlp("COMPRESSION")?
-            .parse_choice(&[("gzip", true), ("none", false)])?;
+            .parse_one_of(&[("gzip", true), ("none", false)])?;
         Ok(Some(Self {
             protocol,
             endpoint: parse_endpoint(&variables.get_otlp("ENDPOINT")?, protocol, scheme)?,
@@ -229,7 +229,7 @@ fn parse_sampling(variables: &EnvVars) -> Result<SamplingConfig, TracesError> {
         ("always_off", (false, Some(0.0))),
         ("traceidratio", (false, None)),
     ];
-    let chosen = variables.get("OTEL_TRACES_SAMPLER")?.parse_choice(&samplers)?;
+    let chosen = variables.get("OTEL_TRACES_SAMPLER")?.parse_one_of(&samplers)?;
     let (follows_parent, ratio) = chosen.unwrap_or((true, Some(1.0)));
     let argument = variables.get("OTEL_TRACES_SAMPLER_ARG")?;
     let ratio: f64 = match (ratio, argument.value) {
@@ -303,7 +303,7 @@ impl EnvVars {
 }
 
 impl EnvVar<'_> {
-    fn parse_choice<T: Copy>(&self, choices: &[(&str, T)]) -> Result<Option<T>, TracesError> {
+    fn parse_one_of<T: Copy>(&self, choices: &[(&str, T)]) -> Result<Option<T>, TracesError> {
         let found = choices
             .iter()
             .find(|(name, _)| name.eq_ignore_ascii_case(self.value));

@@ -23,7 +23,12 @@ pub(super) async fn disable_failing(
     pause: &DisablePause,
 ) -> Result<(), RetentionError> {
     let (mut found, onset) = retention
-        .query(|_, read, now| Ok((failing::find_to_disable(read, now)?, earliest_onset(read, now)?)))
+        .query(|_, read, now| {
+            Ok((
+                failing::find_destinations_to_disable(read, now)?,
+                earliest_onset(read, now)?,
+            ))
+        })
         .await?;
     pause.remove_spared(&mut found, onset, retention.now);
     for failing in found {
@@ -41,7 +46,7 @@ pub(super) async fn disable_failing(
             actor: Some(Actor {
                 name: ACTOR.to_owned(),
                 address: String::new(),
-                received_by: retention.replica.node(),
+                received_by: retention.replica.node_id(),
             }),
         };
         retention
@@ -54,10 +59,10 @@ pub(super) async fn disable_failing(
 /// Turns deliveries that are waiting at a disabled destination into dead letters, once they have waited for as long as
 /// the retention period of dead letters.
 pub(super) async fn dead_letter_held_deliveries(retention: &RetentionRun) -> Result<(), RetentionError> {
-    let node = retention.replica.node();
+    let node = retention.replica.node_id();
     loop {
         let commands = retention
-            .query(move |tenants, read, now| held::find_expired(read, tenants, now, node))
+            .query(move |tenants, read, now| held::plan_held_delivery_dead_letters(read, tenants, now, node))
             .await?;
         let mut dead_lettered = 0;
         for command in commands {

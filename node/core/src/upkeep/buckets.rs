@@ -27,7 +27,9 @@ async fn delete_expired_buckets(
     let mut dropped = 0;
     loop {
         let commands = retention
-            .query(move |tenants, read, now| buckets::find_expired(read, rows, tenants, now, COMMANDS_MAX))
+            .query(move |tenants, read, now| {
+                buckets::plan_expired_bucket_drops(read, rows, tenants, now, COMMANDS_MAX)
+            })
             .await?;
         let mut moved = false;
         for command in commands {

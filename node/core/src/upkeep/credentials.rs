@@ -54,7 +54,7 @@ impl CredentialRewrapper {
 
     /// Returns the destinations that are due for an individual check.
     fn take_due(&mut self, term: u64, now: Timestamp) -> Vec<DestinationRef> {
-        let hints = self.changes.take();
+        let hints = self.changes.take_hints();
         if self.term.take() != Some(term) || hints.is_none() {
             self.scan = Some(None);
             self.due.clear();
@@ -74,8 +74,12 @@ impl CredentialRewrapper {
     }
 
     /// Checks the next destinations. An error means that the node cannot read its state.
-    pub(crate) async fn advance(&mut self, replica: &Replica, term: u64) -> Result<(), String> {
-        let now = replica.lease().state_now();
+    pub(crate) async fn rewrap_next_destinations(
+        &mut self,
+        replica: &Replica,
+        term: u64,
+    ) -> Result<(), String> {
+        let now = replica.lease().state_time_now();
         let due = self.take_due(term, now);
         let keyring = Arc::clone(&self.keyring);
         let scan = self.scan.take();
@@ -174,7 +178,7 @@ fn plan_rewrap(
         if !keyring.needs_resealing(stored) {
             return Ok(stored.clone());
         }
-        let plain = keyring.open(&owner.id, &destination.id, stored)?;
+        let plain = keyring.unseal(&owner.id, &destination.id, stored)?;
         keyring.seal(&owner.id, &destination.id, &plain)
     };
     let all = || {

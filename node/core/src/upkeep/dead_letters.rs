@@ -16,11 +16,11 @@ pub(super) async fn expire(retention: &RetentionRun) -> Result<u64, RetentionErr
     let actor = Actor {
         name: ACTOR.to_owned(),
         address: String::new(),
-        received_by: retention.replica.node(),
+        received_by: retention.replica.node_id(),
     };
     loop {
         let commands = retention
-            .query(|tenants, read, now| expired_dead_letters::find_expired(read, tenants, now))
+            .query(|tenants, read, now| expired_dead_letters::plan_dead_letter_expiry(read, tenants, now))
             .await?;
         let mut moved = false;
         for command in commands {

@@ -12,7 +12,7 @@ pub(super) async fn delete_expired(retention: &RetentionRun) -> Result<(), Reten
         return Ok(());
     }
     let command = Command::RecordDenied(RecordDenied {
-        node: retention.replica.node(),
+        node: retention.replica.node_id(),
         minute: api_keys::epoch_minute(retention.now),
         denied: Vec::new(),
     });

@@ -53,14 +53,14 @@ impl DisablePause {
     pub(super) async fn watch(&self, replica: &Replica) -> Infallible {
         let mut was_alerting = false;
         loop {
-            let health = replica.health();
+            let health = replica.cluster_health();
             let is_outage = health
                 .peers
                 .values()
                 .chain([&health.local])
                 .any(|node| node.outbound == OutboundStatus::Failing && node.withdrawn.is_none());
-            let is_paused = self.lock().update(is_outage, replica.lease().state_now());
-            let is_alerting = is_paused && replica.leadership().is_some();
+            let is_paused = self.lock().update(is_outage, replica.lease().state_time_now());
+            let is_alerting = is_paused && replica.leader_view().is_some();
             if is_alerting && !was_alerting {
                 error!(
                     "automatic disabling is paused: nodes cannot connect to destinations, and no other node can take over"

@@ -23,7 +23,7 @@ pub(super) async fn reseal_next_page(
     }
     let from = after.take();
     let found = read_state(replica, move |view| {
-        working_keys::list(view, from.as_ref(), limits::COMMAND_KEYS_MAX)
+        working_keys::list_decryption_keys(view, from.as_ref(), limits::COMMAND_KEYS_MAX)
     })
     .await?;
     *after = found.get(limits::COMMAND_KEYS_MAX - 1).cloned();

@@ -40,7 +40,7 @@ fn find_next_expired(
     now: Timestamp,
 ) -> Result<Option<(usize, DropEvents)>, StoreError> {
     for (tenant_index, tenant) in tenants.iter().enumerate().skip(start_index) {
-        if let Some(command) = events::find_expired(read, tenant, now)? {
+        if let Some(command) = events::plan_expired_event_drop(read, tenant, now)? {
             return Ok(Some((tenant_index, command)));
         }
     }

@@ -11,7 +11,7 @@ use crate::state_reader::read_state;
 const STEPS_PER_ROUND: usize = 16;
 
 /// Continues an unfinished erasure. An error means that the node cannot read its state.
-pub(super) async fn advance(replica: &Replica, term: u64) -> Result<(), String> {
+pub(super) async fn advance_erasure(replica: &Replica, term: u64) -> Result<(), String> {
     let Some(step) = read_state(replica, |view| expunges::next_step(view)).await? else {
         return Ok(());
     };

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use pushrail_adapters::registry;
 use pushrail_machine::command::{AdvanceJob, Command, CountCauses};
 use pushrail_machine::query::jobs::JobRef;
-use pushrail_machine::query::upkeep::index::{self, IndexingState};
+use pushrail_machine::query::upkeep::index::{self, AttemptIndexBackfillState};
 use pushrail_machine::query::{self, config, dead_letters, due, jobs, replays};
 use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::destination::DestinationSpec;
@@ -54,7 +54,10 @@ pub(crate) async fn run(operations: ApiOperations) -> String {
     let mut backfills = BackfillTasks::default();
     loop {
         tokio::time::sleep(ROUND_INTERVAL).await;
-        let Some(leadership) = replica.leadership().filter(|_| !replica.is_awaiting_resume()) else {
+        let Some(leadership) = replica
+            .leader_view()
+            .filter(|_| !replica.is_paused_after_restore())
+        else {
             scheduler = JobSchedulerState::default();
             continue;
         };
@@ -123,11 +126,11 @@ struct JobSchedulerState {
 /// Returns the steps that can be taken now, one for each job.
 fn next_steps(view: &dyn StoreReader, scheduler: &mut JobSchedulerState) -> Result<Vec<Command>, StoreError> {
     let mut steps = Vec::new();
-    if query::cluster(view)?.is_none() {
+    if query::cluster_identity(view)?.is_none() {
         return Ok(steps);
     }
     if !scheduler.counted {
-        match dead_letters::counting_cursor(view)? {
+        match dead_letters::cause_count_backfill_cursor(view)? {
             None => scheduler.counted = true,
             Some(from) => steps.push(Command::CountCauses(CountCauses {
                 from,
@@ -136,10 +139,10 @@ fn next_steps(view: &dyn StoreReader, scheduler: &mut JobSchedulerState) -> Resu
         }
     }
     if !scheduler.indexed {
-        match index::next_step(view)? {
-            IndexingState::NotYet => {}
-            IndexingState::Step(step) => steps.push(Command::IndexAttempts(step)),
-            IndexingState::Done => scheduler.indexed = true,
+        match index::next_index_backfill_step(view)? {
+            AttemptIndexBackfillState::NotYet => {}
+            AttemptIndexBackfillState::Step(step) => steps.push(Command::IndexAttempts(step)),
+            AttemptIndexBackfillState::Done => scheduler.indexed = true,
         }
     }
     let running = jobs::list_running(view, scheduler.last, JOBS_MAX)?;
@@ -169,7 +172,7 @@ fn next_steps(view: &dyn StoreReader, scheduler: &mut JobSchedulerState) -> Resu
             continue;
         }
         if job.kind != JobKind::Discard {
-            taken_max = taken_max.min(step_capacity(
+            taken_max = taken_max.min(step_deliveries_max(
                 view,
                 (partition, tenant),
                 &job,
@@ -228,13 +231,13 @@ fn remaining_quota(view: &dyn StoreReader, tenant_key: (Partition, TenantNo)) ->
         return Ok(usize::MAX);
     };
     let share = tenant.quota.deliveries_waiting.div_ceil(2);
-    let remaining = share.saturating_sub(query::quota::count_scheduled(view, &tenant)?);
+    let remaining = share.saturating_sub(query::quota::count_scheduled_deliveries(view, &tenant)?);
     Ok(usize::try_from(remaining).unwrap_or(usize::MAX))
 }
 
 /// Returns how many deliveries a job's next step may make due at its current destination. If that destination was
 /// deleted, the step is still allowed, so that it can end the job.
-fn step_capacity(
+fn step_deliveries_max(
     view: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
     job: &Job,
@@ -260,12 +263,12 @@ fn step_capacity(
         .get(&queue)
         .copied()
         .unwrap_or((Timestamp::ZERO, EventSeq::ZERO));
-    let now = query::clock(view)?;
+    let now = query::cluster_time(view)?;
     let due = due::list_after(view, queue, from, now, DUE_AHEAD_MAX + 1)?;
     // Remember where the next read can start. If nothing is due, that is the state's current time, because new
     // deliveries cannot become due earlier.
     heads.insert(queue, due.first().copied().unwrap_or((now, EventSeq::ZERO)));
-    let recent = query::health::recent_counts(view, (partition, tenant), destination.number, now)?;
+    let recent = query::health::recent_attempt_counts(view, (partition, tenant), destination.number, now)?;
     let ahead = estimate_events_per_second(&destination.spec, recent).min(DUE_AHEAD_MAX);
     Ok(if due.len() <= ahead { ahead } else { 0 })
 }

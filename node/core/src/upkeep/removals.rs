@@ -19,7 +19,7 @@ const DESTINATIONS_PER_ROUND: usize = 8;
 const APPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Continues the removals of tenants. An error means that the node cannot read its state.
-pub(crate) async fn advance_tenants(replica: &Replica, term: u64) -> Result<(), String> {
+pub(crate) async fn advance_tenant_removals(replica: &Replica, term: u64) -> Result<(), String> {
     for _ in 0..STEPS_PER_ROUND {
         let Some(step) = read_state(replica, |view| query::removals::next_tenant_step(view)).await? else {
             break;
@@ -36,7 +36,7 @@ pub(crate) async fn advance_tenants(replica: &Replica, term: u64) -> Result<(), 
 }
 
 /// Continues the removals of destinations. An error means that the node cannot read its state.
-pub(crate) async fn advance_destinations(replica: &Replica, term: u64) -> Result<(), String> {
+pub(crate) async fn advance_destination_removals(replica: &Replica, term: u64) -> Result<(), String> {
     let steps = read_state(replica, |view| {
         query::removals::next_destination_steps(view, DESTINATIONS_PER_ROUND)
     })

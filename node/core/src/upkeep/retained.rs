@@ -20,7 +20,7 @@ struct ScanCursor {
 
 /// Checks all events that were kept past their expiry, deletes those that are no longer needed, and returns how many
 /// were deleted.
-pub(super) async fn delete_unneeded(retention: &RetentionRun) -> Result<u64, RetentionError> {
+pub(super) async fn delete_unneeded_events(retention: &RetentionRun) -> Result<u64, RetentionError> {
     let mut dropped = 0;
     let mut cursor = ScanCursor::default();
     loop {
@@ -49,7 +49,7 @@ fn scan_from(
     now: Timestamp,
 ) -> Result<Option<(ScanCursor, Option<DropRetained>)>, StoreError> {
     while let Some(tenant) = tenants.get(cursor.tenant) {
-        let scanned = retained::scan_retained(read, tenant, cursor.after, EVENTS_MAX, now)?;
+        let scanned = retained::scan_retained_events(read, tenant, cursor.after, EVENTS_MAX, now)?;
         cursor = match scanned.next {
             Some(after) => ScanCursor {
                 after: Some(after),

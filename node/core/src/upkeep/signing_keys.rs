@@ -26,7 +26,8 @@ pub(super) async fn reseal_and_prune(replica: &Replica, term: u64, keyring: &Key
         .iter()
         .filter(|key| keyring.needs_resealing(&key.sealed));
     let keys: Vec<_> = retiring.filter_map(rewrap).collect();
-    if keys.is_empty() && issuer.published_keys(replica.lease().state_now()).count() == issuer.keys.len() {
+    if keys.is_empty() && issuer.published_keys(replica.lease().state_time_now()).count() == issuer.keys.len()
+    {
         return Ok(());
     }
     let command = Command::RewrapIssuerKeys(RewrapIssuerKeys { keys });

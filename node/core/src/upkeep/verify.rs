@@ -18,13 +18,13 @@ const INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// Starts a state comparison at the interval `period`, until the future is dropped. Returns only if the state cannot be
 /// read, with the reason.
-pub(crate) async fn run(replica: Replica, period: Duration) -> String {
+pub(crate) async fn run_periodic_state_comparison(replica: Replica, period: Duration) -> String {
     if period.is_zero() {
         return std::future::pending().await;
     }
     loop {
         tokio::time::sleep((period / 10).clamp(INTERVAL_MIN, INTERVAL_MAX)).await;
-        let Some(leadership) = replica.leadership() else {
+        let Some(leadership) = replica.leader_view() else {
             continue;
         };
         match is_due(&replica, period) {
@@ -47,11 +47,11 @@ fn is_due(replica: &Replica, period: Duration) -> Result<bool, StoreError> {
     let is_running = replica
         .last_state_comparison()
         .is_some_and(|latest| !latest.finished);
-    if is_running || query::format(&view)? < Command::VerifyState(VerifyState).required_format() {
+    if is_running || query::data_format(&view)? < Command::VerifyState(VerifyState).required_format() {
         return Ok(false);
     }
-    let last = query::last_verification(&view)?
+    let last = query::last_state_comparison_point(&view)?
         .map(|last| last.at)
-        .or(query::cluster(&view)?.map(|row| row.created));
-    Ok(last.is_some_and(|last| replica.lease().state_now().since(last).as_duration() >= period))
+        .or(query::cluster_identity(&view)?.map(|row| row.created));
+    Ok(last.is_some_and(|last| replica.lease().state_time_now().since(last).as_duration() >= period))
 }

@@ -28,7 +28,7 @@ const LEGITIMATE: &[&str] = &[
 #[test]
 fn legitimate_filters_are_accepted() {
     for source in LEGITIMATE {
-        assert!(classify(ScriptKind::Filter, source).is_ok(), "{source}");
+        assert!(detect_script_form(ScriptKind::Filter, source).is_ok(), "{source}");
         assert_eq!(
             check_filter(source).err().map(|failure| failure.summary),
             None,

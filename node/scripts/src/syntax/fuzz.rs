@@ -9,7 +9,9 @@ use crate::watchdog::with_cpu_limit;
 
 fn check_classification(source: &str) {
     let kind = [ScriptKind::Filter, ScriptKind::Transform][source.len() % 2];
-    if let Ok(ScriptForm::Expression(text)) = with_cpu_limit(cpu_time_max(0), || classify(kind, source)) {
+    if let Ok(ScriptForm::Expression(text)) =
+        with_cpu_limit(cpu_time_max(0), || detect_script_form(kind, source))
+    {
         assert_eq!(skip_trivia(source.strip_prefix(text).unwrap()), "");
     }
 }

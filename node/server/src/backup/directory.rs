@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use pushrail_raft::directory::inspect::{LogPosition, applied_position, open_state};
 
 use crate::backup::{
-    BackupError, FILES, MANIFEST, Manifest, StateSummary, StoredFile, io_error_at, read_checked,
+    BackupError, FILES, MANIFEST, Manifest, StateSummary, StoredFile, io_error_at, read_and_verify_checksum,
 };
 
 /// The name of the lock file. The file also marks a directory as a backup before `backup.json` exists. Without this
@@ -125,18 +125,18 @@ impl BackupDir {
 
     /// Opens these files as a database, reads every row to verify it, and returns the state's summary.
     pub(crate) fn scan_and_summarize(&self, files: &[StoredFile]) -> Result<StateSummary, BackupError> {
-        let links = self.link_files(files)?;
+        let links = self.link_files_into_temp_dir(files)?;
         let view = open_state(links.path())?;
         Ok(StateSummary::from_view(&view)?)
     }
 
     /// Returns the position of the last log entry that these files include.
-    pub(crate) fn position(&self, files: &[StoredFile]) -> Result<LogPosition, BackupError> {
-        Ok(applied_position(self.link_files(files)?.path())?)
+    pub(crate) fn applied_log_position(&self, files: &[StoredFile]) -> Result<LogPosition, BackupError> {
+        Ok(applied_position(self.link_files_into_temp_dir(files)?.path())?)
     }
 
     /// Creates a temporary directory that links to these files under their original names.
-    fn link_files(&self, files: &[StoredFile]) -> Result<tempfile::TempDir, BackupError> {
+    fn link_files_into_temp_dir(&self, files: &[StoredFile]) -> Result<tempfile::TempDir, BackupError> {
         let links = tempfile::tempdir().map_err(|error| {
             BackupError::UnusableDirectory(format!("TMPDIR must be a writable directory: {error}"))
         })?;
@@ -149,7 +149,7 @@ impl BackupDir {
     }
 
     /// Writes `manifest`, and deletes all files that it does not list.
-    pub(crate) fn commit(&self, manifest: &Manifest) -> Result<(), BackupError> {
+    pub(crate) fn commit_manifest_and_prune(&self, manifest: &Manifest) -> Result<(), BackupError> {
         let files = self.root.join(FILES);
         let path = self.root.join(MANIFEST);
         let write = || {
@@ -173,7 +173,7 @@ impl BackupDir {
     /// manifest.
     pub(crate) fn verify(&self, manifest: &Manifest) -> Result<(), BackupError> {
         for file in &manifest.files {
-            self.read(file, |_| Ok(()))?;
+            self.read_and_verify_file(file, |_| Ok(()))?;
         }
         manifest.check_digest(&self.scan_and_summarize(&manifest.files)?)
     }
@@ -184,7 +184,7 @@ impl BackupDir {
         for file in &manifest.files {
             let path = target.join(&file.name);
             let mut copy = File::create(&path).map_err(io_error_at(&path))?;
-            self.read(file, |chunk| copy.write_all(chunk).map_err(io_error_at(&path)))?;
+            self.read_and_verify_file(file, |chunk| copy.write_all(chunk).map_err(io_error_at(&path)))?;
             copy.sync_all().map_err(io_error_at(&path))?;
         }
         File::open(target)
@@ -192,14 +192,14 @@ impl BackupDir {
             .map_err(io_error_at(target))
     }
 
-    fn read(
+    fn read_and_verify_file(
         &self,
         file: &StoredFile,
         consume: impl FnMut(&[u8]) -> Result<(), BackupError>,
     ) -> Result<(), BackupError> {
         let path = self.path(file);
         let reader = File::open(&path).map_err(io_error_at(&path))?;
-        read_checked(file, &path.to_string_lossy(), reader, io_error_at(&path), consume)
+        read_and_verify_checksum(file, &path.to_string_lossy(), reader, io_error_at(&path), consume)
     }
 
     fn read_manifest(&self) -> Result<Option<Manifest>, BackupError> {

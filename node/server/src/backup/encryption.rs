@@ -10,24 +10,24 @@ use std::path::Path;
 use age::{DecryptError, Decryptor, Encryptor, Identity, Recipient, x25519};
 use pushrail_api::private;
 
-use crate::backup::{BackupError, read_setting};
+use crate::backup::{BackupError, read_setting_file};
 
 /// The maximum size of an age header. A recipient takes about 100 bytes. The time to parse a header grows with the
 /// square of its size.
 pub(super) const HEADER_BYTES_MAX: usize = 8 * 1024;
 
 /// The public keys to which a backup is encrypted. There is at least one.
-pub(crate) struct Recipients(Vec<x25519::Recipient>);
+pub(crate) struct RecipientPublicKeys(Vec<x25519::Recipient>);
 
 /// The private keys with which a restore decrypts. There is at least one.
-pub(crate) struct Identities(Vec<x25519::Identity>);
+pub(crate) struct DecryptionKeys(Vec<x25519::Identity>);
 
-impl Recipients {
+impl RecipientPublicKeys {
     /// Combines the recipients from the command line and from a file. Returns `None` if neither is given.
     pub(crate) fn load(inline: &[String], file: Option<&Path>) -> Result<Option<Self>, BackupError> {
         let mut all = inline.to_vec();
         if let Some(path) = file {
-            let text = read_setting("--recipients-file", path)?;
+            let text = read_setting_file("--recipients-file", path)?;
             all.extend(key_lines(&text).map(str::to_owned));
             // An empty file must not turn encryption off.
             if all.len() == inline.len() {
@@ -52,9 +52,9 @@ impl Recipients {
     }
 }
 
-impl Identities {
+impl DecryptionKeys {
     pub(crate) fn load(path: &Path) -> Result<Self, BackupError> {
-        let text = read_setting("--identity-file", path)?;
+        let text = read_setting_file("--identity-file", path)?;
         let identities: Vec<x25519::Identity> =
             key_lines(&text).filter_map(|line| line.parse().ok()).collect();
         if identities.is_empty() {
@@ -69,7 +69,7 @@ impl Identities {
 
     /// Returns a reader of the decrypted content of the object `name`. Reading fails if the content was altered.
     pub(super) fn decrypt(&self, name: &str, encrypted: File) -> Result<Box<dyn Read>, BackupError> {
-        match self.open(io::BufReader::with_capacity(HEADER_BYTES_MAX, encrypted)) {
+        match self.open_age_file(io::BufReader::with_capacity(HEADER_BYTES_MAX, encrypted)) {
             Ok(reader) => Ok(Box::new(reader)),
             Err(DecryptError::NoMatchingKeys) => Err(BackupError::Denied(format!(
                 "{name} was not encrypted for any identity in --identity-file; use the identity of a recipient that \
@@ -80,7 +80,10 @@ impl Identities {
     }
 
     /// Opens an age file whose header is entirely in the reader's buffer.
-    fn open<R: BufRead>(&self, mut encrypted: R) -> Result<age::stream::StreamReader<R>, DecryptError> {
+    fn open_age_file<R: BufRead>(
+        &self,
+        mut encrypted: R,
+    ) -> Result<age::stream::StreamReader<R>, DecryptError> {
         let mut lines = encrypted.fill_buf()?.split_inclusive(|byte| *byte == b'\n');
         if !lines.any(|line| line.starts_with(b"---") && line.ends_with(b"\n")) {
             return Err(DecryptError::InvalidHeader);
@@ -104,10 +107,10 @@ mod tests {
     fn fuzz_tampering_never_changes_plaintext() {
         let identity = x25519::Identity::generate();
         let mut sample = Vec::new();
-        let recipients = Recipients(vec![identity.to_public()]);
+        let recipients = RecipientPublicKeys(vec![identity.to_public()]);
         recipients.encrypt(&b"rows"[..], &mut sample).unwrap();
-        let identities = Identities(vec![identity]);
-        let decrypt = |object: &[u8]| io::read_to_string(identities.open(object).ok()?).ok();
+        let identities = DecryptionKeys(vec![identity]);
+        let decrypt = |object: &[u8]| io::read_to_string(identities.open_age_file(object).ok()?).ok();
         assert_eq!(decrypt(&sample).unwrap(), "rows");
 
         let fuzzer = Fuzzer::new([sample]).with_cases(200).with_bytes_max(1024);

@@ -11,7 +11,7 @@ use pushrail_api::v1::{BackupFile, ReadBackupRequest, ReadBackupResponse, StartB
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::backup::directory::BackupDir;
-use crate::backup::{BackupError, StoredFile, check_name, io_error_at};
+use crate::backup::{BackupError, StoredFile, check_safe_file_name, io_error_at};
 
 /// Downloads all files into `dir`. Returns them, and the number of bytes that the node sent.
 pub(crate) async fn fetch_files(
@@ -28,7 +28,7 @@ pub(crate) async fn fetch_files(
     };
     let mut files = Vec::new();
     for file in &started.files {
-        check_name(&file.name)?;
+        check_safe_file_name(&file.name)?;
         files.push(fetcher.fetch_file(file).await?);
     }
     Ok((files, fetcher.fetched_bytes))

@@ -78,7 +78,7 @@ pub(crate) fn choose_generation<'a>(
 
 /// Checks that an unencrypted backup may follow these generations, which are sorted, oldest first. After an encrypted
 /// one, the recipients were probably forgotten.
-pub(crate) fn check_unencrypted(all: &[Generation]) -> Result<(), BackupError> {
+pub(crate) fn check_unencrypted_allowed(all: &[Generation]) -> Result<(), BackupError> {
     match all.iter().rfind(|generation| generation.is_complete) {
         Some(newest) if newest.is_encrypted => Err(BackupError::UnusableDirectory(format!(
             "the newest generation, {}, is encrypted; set --recipient or --recipients-file, or use another prefix \
@@ -119,7 +119,7 @@ pub(super) fn obsolete_generations<'a>(
 }
 
 /// Parses an object's key, relative to the folder of all generations. Returns `None` if no backup writes such a key.
-pub(super) fn parse_key(key: &str) -> Option<(GenerationId, ObjectKind)> {
+pub(super) fn parse_object_key(key: &str) -> Option<(GenerationId, ObjectKind)> {
     let (id, name) = key.split_once('/')?;
     let name = name.strip_suffix(ENCRYPTED_SUFFIX).unwrap_or(name);
     let kind = if name == MANIFEST {

@@ -6,7 +6,7 @@ use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use pushrail_cli::format::disk_bytes;
+use pushrail_cli::format::format_disk_bytes;
 use tempfile::TempDir;
 
 use crate::backup::{BackupError, io_error_at};
@@ -38,9 +38,9 @@ impl ScratchDir {
             return Err(BackupError::UnusableDirectory(format!(
                 "the backup needs {} of temporary space, but {} has {} free; set TMPDIR to a directory on a larger \
                  disk",
-                disk_bytes(bytes),
+                format_disk_bytes(bytes),
                 parent.display(),
-                disk_bytes(free_bytes)
+                format_disk_bytes(free_bytes)
             )));
         }
         let dir = tempfile::Builder::new()

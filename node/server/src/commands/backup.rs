@@ -8,7 +8,7 @@ use clap::Args;
 use pushrail_api::Client;
 use pushrail_api::v1::{FinishBackupRequest, StartBackupRequest, StartBackupResponse};
 use pushrail_cli::error::{CliError, ExitKind};
-use pushrail_cli::format::disk_bytes;
+use pushrail_cli::format::format_disk_bytes;
 use pushrail_cli::session::{CommandOutput, ErrorContext as _, Session};
 use pushrail_cli::table::format_pairs;
 use pushrail_core::serve::open_files;
@@ -18,12 +18,12 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::backup::directory::BackupDir;
-use crate::backup::encryption::Recipients;
+use crate::backup::encryption::RecipientPublicKeys;
 use crate::backup::fetch::fetch_files;
-use crate::backup::generation::{GenerationId, check_unencrypted};
+use crate::backup::generation::{GenerationId, check_unencrypted_allowed};
 use crate::backup::s3::address::S3Address;
 use crate::backup::s3::bucket::BucketClient;
-use crate::backup::s3::upload::{prune, upload};
+use crate::backup::s3::upload::{prune_old_generations, upload};
 use crate::backup::scratch::ScratchDir;
 use crate::backup::{BackupError, Manifest, VERSION};
 
@@ -82,13 +82,14 @@ async fn back_up_to_bucket(
     action: &str,
 ) -> Result<(), CliError> {
     let fail = |error| to_cli_error(action.to_owned(), &error);
-    let recipients = Recipients::load(&args.recipient, args.recipients_file.as_deref()).map_err(fail)?;
+    let recipients =
+        RecipientPublicKeys::load(&args.recipient, args.recipients_file.as_deref()).map_err(fail)?;
     let bucket = BucketClient::open(address).map_err(fail)?;
     // Order: list the generations first. This finds wrong settings before any data is copied, and ensures that the new
     // generation has more recent data than all generations with a lower number.
     let earlier = bucket.list_generations().await.map_err(fail)?;
     if recipients.is_none() {
-        check_unencrypted(&earlier).map_err(fail)?;
+        check_unencrypted_allowed(&earlier).map_err(fail)?;
     }
     // Systemd and Kubernetes stop a job with this signal. Its default action would leave the unencrypted copy behind.
     let mut terminate = signal(SignalKind::terminate())
@@ -110,10 +111,10 @@ async fn back_up_to_bucket(
     };
     finish_backup(session, started, stored.is_ok()).await;
     stored?.print_summary(session, args, Some(&id))?;
-    let pruned = prune(&bucket, &id, args.keep.map_or(usize::MAX, usize::from)).await;
+    let pruned = prune_old_generations(&bucket, &id, args.keep.map_or(usize::MAX, usize::from)).await;
     let deleted = pruned.map_err(|error| {
         let message = format!("the new backup is complete, but {}", error_chain(&error));
-        CliError::new("delete old generations", message).with_exit(ExitKind::PartialSuccess)
+        CliError::new("delete old generations", message).with_exit_kind(ExitKind::PartialSuccess)
     })?;
     for id in deleted {
         session.print_note(&format!("deleted generation {id}"));
@@ -131,7 +132,7 @@ async fn start_backup(session: &Session, action: &str) -> Result<(Client, StartB
     let bytes: u64 = started.files.iter().map(|file| file.bytes).sum();
     session.print_note(&format!(
         "copying and verifying {} from node {}",
-        disk_bytes(bytes),
+        format_disk_bytes(bytes),
         started.node
     ));
     Ok((client, started))
@@ -163,7 +164,7 @@ async fn store_backup(
         state: state?,
         files,
     };
-    dir.commit(&manifest)?;
+    dir.commit_manifest_and_prune(&manifest)?;
     Ok((
         StoredBackup {
             manifest,
@@ -191,8 +192,8 @@ impl StoredBackup {
                 "size",
                 format!(
                     "{}, {} downloaded",
-                    disk_bytes(bytes),
-                    disk_bytes(self.fetched_bytes)
+                    format_disk_bytes(bytes),
+                    format_disk_bytes(self.fetched_bytes)
                 ),
             ),
             ("credential keys", state.format_key_names()),
@@ -216,7 +217,7 @@ impl StoredBackup {
             json["generation"] = id.to_string().into();
             json["encrypted"] = is_encrypted.into();
         }
-        session.show(&CommandOutput {
+        session.print_output(&CommandOutput {
             text: format_pairs(&lines),
             json,
             names: vec![generation.map_or_else(|| args.to.display().to_string(), ToString::to_string)],
@@ -237,14 +238,16 @@ pub(super) fn to_cli_error(action: String, error: &BackupError) -> CliError {
         BackupError::Call(error) => match CliError::from_client_error(action, error) {
             // A "not found" error means that the node that started the backup is gone, and that another node responded
             // instead. Report it as "unavailable".
-            lost if lost.exit_kind() == ExitKind::NotFound => lost.with_exit(ExitKind::Unavailable),
+            lost if lost.exit_kind() == ExitKind::NotFound => lost.with_exit_kind(ExitKind::Unavailable),
             other => other,
         },
-        BackupError::UnusableDirectory(reason) => CliError::new(action, reason).with_exit(ExitKind::Conflict),
+        BackupError::UnusableDirectory(reason) => {
+            CliError::new(action, reason).with_exit_kind(ExitKind::Conflict)
+        }
         BackupError::Invalid(reason) => CliError::usage(action, reason),
-        BackupError::Missing(reason) => CliError::new(action, reason).with_exit(ExitKind::NotFound),
-        BackupError::Denied(reason) => CliError::new(action, reason).with_exit(ExitKind::NotAllowed),
-        BackupError::Store(reason) => CliError::new(action, reason).with_exit(ExitKind::Unavailable),
+        BackupError::Missing(reason) => CliError::new(action, reason).with_exit_kind(ExitKind::NotFound),
+        BackupError::Denied(reason) => CliError::new(action, reason).with_exit_kind(ExitKind::NotAllowed),
+        BackupError::Store(reason) => CliError::new(action, reason).with_exit_kind(ExitKind::Unavailable),
         BackupError::Io { .. } | BackupError::Damaged(_) | BackupError::State(_) => {
             CliError::new(action, error_chain(error))
         }

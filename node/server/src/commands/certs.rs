@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf, absolute};
 
 use clap::Args;
 use pushrail_cli::error::{CliError, ExitKind};
-use pushrail_cli::session::write;
+use pushrail_cli::session::write_stdout;
 use pushrail_core::certificates::generate::{self, CertificateKeyPair};
-use pushrail_core::certificates::trust::{TrustError, verify_issued};
+use pushrail_core::certificates::trust::{TrustError, verify_issued_certificate};
 
 use crate::commands::certs::new_files::CreatedFilesGuard;
 
@@ -73,7 +73,7 @@ impl CertificatePaths {
         }
     }
 
-    fn create(&self, pair: &CertificateKeyPair, new: &mut CreatedFilesGuard) -> Result<(), String> {
+    fn create_files(&self, pair: &CertificateKeyPair, new: &mut CreatedFilesGuard) -> Result<(), String> {
         let files = [
             (&self.key, 0o600, &pair.key),
             (&self.certificate, 0o644, &pair.certificate),
@@ -87,7 +87,7 @@ impl CertificatePaths {
 
 pub(super) fn run(certs: &CertsArgs) -> Result<(), CliError> {
     let generated = generate_all(certs)?;
-    write(generated.configuration.as_bytes())?;
+    write_stdout(generated.configuration.as_bytes())?;
     generated.files.keep();
     // Ignore write errors, because the exit code reports the result even if stderr is closed.
     drop(io::stderr().lock().write_all(generated.notes.as_bytes()));
@@ -133,7 +133,7 @@ fn generate_all(certs: &CertsArgs) -> Result<GeneratedCerts, CliError> {
         if let Some(path) = existing_file {
             return Err(
                 CliError::new(action(), format!("{} already exists", path.display()))
-                    .with_exit(ExitKind::Conflict)
+                    .with_exit_kind(ExitKind::Conflict)
                     .with_advice(
                         "nothing was changed: omit this node from the command, or move its files away if you \
                          want to renew its certificate",
@@ -143,7 +143,7 @@ fn generate_all(certs: &CertsArgs) -> Result<GeneratedCerts, CliError> {
     }
     let authority_files = CertificatePaths::new(&directory, "ca");
     let unusable = |reason: String| CliError::new(action(), reason).with_advice(RESTORE_AUTHORITY);
-    let existing = read_authority(&directory, &authority_files).map_err(unusable)?;
+    let existing = read_certificate_authority(&directory, &authority_files).map_err(unusable)?;
     let mut new = CreatedFilesGuard::default();
     let authority = match existing {
         Some(authority) => authority,
@@ -151,7 +151,7 @@ fn generate_all(certs: &CertsArgs) -> Result<GeneratedCerts, CliError> {
             let authority = generate::generate_authority().map_err(|error| failed(&error))?;
             new.create_directory(&directory).map_err(|error| failed(&error))?;
             authority_files
-                .create(&authority, &mut new)
+                .create_files(&authority, &mut new)
                 .map_err(|error| failed(&error))?;
             authority
         }
@@ -159,7 +159,9 @@ fn generate_all(certs: &CertsArgs) -> Result<GeneratedCerts, CliError> {
     let mut configuration = String::new();
     for (node, files) in &nodes {
         let pair = issue_certificate(&authority, &authority_files, node).map_err(unusable)?;
-        files.create(&pair, &mut new).map_err(|error| failed(&error))?;
+        files
+            .create_files(&pair, &mut new)
+            .map_err(|error| failed(&error))?;
         configuration.push_str(&format_tls_section(
             node.number,
             files,
@@ -180,7 +182,10 @@ fn generate_all(certs: &CertsArgs) -> Result<GeneratedCerts, CliError> {
 }
 
 /// Reads the CA's certificate and key. Returns `None` if the directory contains neither a CA nor any node certificates.
-fn read_authority(directory: &Path, files: &CertificatePaths) -> Result<Option<CertificateKeyPair>, String> {
+fn read_certificate_authority(
+    directory: &Path,
+    files: &CertificatePaths,
+) -> Result<Option<CertificateKeyPair>, String> {
     let read = |path: &Path| match fs::read_to_string(path) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
@@ -216,7 +221,7 @@ fn issue_certificate(
     };
     let pair = generate::issue_node_certificate(authority, node.number, &node.hosts)
         .map_err(|error| cannot_sign(&error))?;
-    match verify_issued(&pair.certificate, &authority.certificate) {
+    match verify_issued_certificate(&pair.certificate, &authority.certificate) {
         Ok(()) => Ok(pair),
         Err(TrustError::Unsigned) => Err(format!("{key} is not the key of {certificate}")),
         Err(reason) => Err(cannot_sign(&reason)),

@@ -3,7 +3,7 @@
 use clap::{Args, CommandFactory as _};
 use clap_complete::Shell;
 use pushrail_cli::error::CliError;
-use pushrail_cli::session::write;
+use pushrail_cli::session::write_stdout;
 
 use crate::commands::Cli;
 
@@ -23,7 +23,7 @@ pub(super) struct CompletionArgs {
 pub(super) fn run(completion: &CompletionArgs) -> Result<(), CliError> {
     let mut script = Vec::new();
     clap_complete::generate(completion.shell, &mut Cli::command(), "pushrail", &mut script);
-    write(&script)
+    write_stdout(&script)
 }
 
 #[cfg(test)]

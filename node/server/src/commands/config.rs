@@ -6,7 +6,7 @@ use std::path::Path;
 
 use clap::{Args, Subcommand, ValueEnum};
 use pushrail_cli::error::CliError;
-use pushrail_cli::session::write;
+use pushrail_cli::session::write_stdout;
 use pushrail_cli::table::format_table;
 use pushrail_core::certificates::{ExpiryWarning, NodeCertificates};
 use pushrail_core::config::Config;
@@ -88,7 +88,10 @@ pub(super) fn run(verb: ConfigCommand) -> Result<(), CliError> {
                 .map(drop)
                 .map_err(|error| error_chain(&error));
             let certificates = check_certificates(&config);
-            let sign_on = config.sign_on.as_ref().map_or(Ok(()), sign_on::check);
+            let sign_on = config
+                .sign_on
+                .as_ref()
+                .map_or(Ok(()), sign_on::check_configured_files);
             let directory = check_data_dir(&config.data_dir);
             let problems: Vec<String> = [
                 directory.as_ref().map(drop).map_err(Clone::clone),
@@ -124,7 +127,7 @@ pub(super) fn run(verb: ConfigCommand) -> Result<(), CliError> {
                 ConfigFormat::Json => format_json(&values),
                 ConfigFormat::Toml => format_toml(&values),
             };
-            write(text.as_bytes())
+            write_stdout(text.as_bytes())
         }
     }
 }

@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use pushrail_cli::doctor::report::DoctorReport;
-use pushrail_cli::format::disk_bytes;
+use pushrail_cli::format::format_disk_bytes;
 use pushrail_core::serve::open_files;
 use pushrail_core::telemetry::error_chain;
 use pushrail_machine::query;
@@ -57,13 +57,16 @@ fn check_backup(report: &mut DoctorReport, dir: &Path) -> Result<(), BackupError
     report.add_fact("cluster", &manifest.cluster);
     report_state(report, &manifest.state);
     dir.verify(&manifest)?;
-    report_position(report, dir.position(&manifest.files)?);
+    report_log_position(report, dir.applied_log_position(&manifest.files)?);
     Ok(())
 }
 
 fn check_stopped_node(report: &mut DoctorReport, node: &StoppedNode) {
     report.add_fact("node", node.node().0);
-    report.add_fact("cluster", node.cluster().map(|cluster| format!("{cluster:032x}")));
+    report.add_fact(
+        "cluster",
+        node.cluster_id().map(|cluster| format!("{cluster:032x}")),
+    );
     match node.read_state(|view| Ok((StateSummary::from_view(view)?, query::restore_origin(view)?))) {
         Ok((state, restored)) => {
             report_state(report, &state);
@@ -77,10 +80,10 @@ fn check_stopped_node(report: &mut DoctorReport, node: &StoppedNode) {
         Err(error) => report_start_error(report, &error),
     }
     match node.check_log() {
-        Ok(position) => report_position(report, position),
+        Ok(position) => report_log_position(report, position),
         Err(error) => report_start_error(report, &error),
     }
-    if node.cluster().is_none() {
+    if node.cluster_id().is_none() {
         report.add_warning(
             "the node does not belong to a cluster",
             "start the node, and run `pushrail cluster init` or `pushrail cluster add`",
@@ -89,7 +92,7 @@ fn check_stopped_node(report: &mut DoctorReport, node: &StoppedNode) {
 }
 
 /// Adds the facts by which an operator chooses the most recent copy of the data, in the order of their importance.
-fn report_position(report: &mut DoctorReport, position: LogPosition) {
+fn report_log_position(report: &mut DoctorReport, position: LogPosition) {
     report.add_fact("log_term", position.term);
     report.add_fact("log_leader", position.leader);
     report.add_fact("log_index", position.index);
@@ -106,7 +109,7 @@ fn report_state(report: &mut DoctorReport, state: &StateSummary) {
 fn check_free_space(report: &mut DoctorReport, dir: &Path) {
     let Some(free) = disk::free_bytes(dir) else { return };
     report.add_fact("disk_free_bytes", free);
-    let problem = format!("the disk has only {} free", disk_bytes(free));
+    let problem = format!("the disk has only {} free", format_disk_bytes(free));
     let remedy = "enlarge the disk or delete files outside the data directory, then start the node";
     if free < FREE_BYTES_MIN {
         report.add_error(problem, remedy);

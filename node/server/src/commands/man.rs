@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, CommandFactory as _};
 use pushrail_cli::error::CliError;
-use pushrail_cli::session::write;
+use pushrail_cli::session::write_stdout;
 
 use crate::commands::Cli;
 
@@ -32,7 +32,7 @@ pub(super) fn run(man: &ManArgs) -> Result<(), CliError> {
         )
         .with_advice("choose a directory that you can write to")
     })?;
-    write(format!("{}\n", directory.join("pushrail.1").display()).as_bytes())
+    write_stdout(format!("{}\n", directory.join("pushrail.1").display()).as_bytes())
 }
 
 fn generate(directory: &Path) -> std::io::Result<()> {

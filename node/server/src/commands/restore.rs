@@ -8,7 +8,7 @@ use pushrail_api::convert;
 use pushrail_api::v1::MemberAddresses;
 use pushrail_cli::cluster::parse_member_arg;
 use pushrail_cli::error::{CliError, ExitKind};
-use pushrail_cli::format::disk_bytes;
+use pushrail_cli::format::format_disk_bytes;
 use pushrail_cli::session::{CommandOutput, Session};
 use pushrail_cli::table::{format_pairs, format_table};
 use pushrail_core::config::{CredentialsConfig, SecretString};
@@ -25,7 +25,7 @@ use pushrail_raft::error::{RECOVERY_ADVICE, StartError};
 use serde_json::json;
 
 use crate::backup::directory::BackupDir;
-use crate::backup::encryption::Identities;
+use crate::backup::encryption::DecryptionKeys;
 use crate::backup::generation::{Generation, GenerationId, choose_generation};
 use crate::backup::s3::address::S3Address;
 use crate::backup::s3::bucket::BucketClient;
@@ -93,17 +93,17 @@ pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliE
     open_files::raise_limit();
     let restore = ClusterRestore::begin(data_dir, node).map_err(|error| args.to_cli_error(error))?;
     let (source, state) = match &bucket {
-        Some(bucket) => Box::pin(args.download(session, bucket, &restore, &keyring)).await?,
-        None => args.load(&restore, &keyring)?,
+        Some(bucket) => Box::pin(args.download_generation(session, bucket, &restore, &keyring)).await?,
+        None => args.copy_and_verify_state(&restore, &keyring)?,
     };
     let missing = args.missing_keys(&keyring, &state)?;
     let cluster = restore
-        .finish(source, addresses)
+        .finish_as_new_cluster(source, addresses)
         .await
         .map_err(|error| args.to_cli_error(error))?;
     let cluster = format!("{cluster:032x}");
     let source = format!("{:032x}", source.cluster);
-    session.show(&CommandOutput {
+    session.print_output(&CommandOutput {
         text: format_pairs(&[
             ("new cluster", cluster.clone()),
             ("from cluster", source.clone()),
@@ -183,7 +183,7 @@ impl RestoreArgs {
                 generation.id.to_string(),
                 generation.id.cluster.clone(),
                 written(generation),
-                disk_bytes(generation.bytes),
+                format_disk_bytes(generation.bytes),
                 yes_or_no(generation.is_encrypted),
                 yes_or_no(generation.is_complete),
             ]
@@ -199,7 +199,7 @@ impl RestoreArgs {
             })
         });
         let complete = all.iter().filter(|generation| generation.is_complete);
-        session.show(&CommandOutput {
+        session.print_output(&CommandOutput {
             text: format_table(
                 &[
                     "generation",
@@ -217,7 +217,7 @@ impl RestoreArgs {
     }
 
     /// Downloads a generation into the new directory, and verifies it there.
-    async fn download(
+    async fn download_generation(
         &self,
         session: &Session,
         bucket: &BucketClient,
@@ -231,14 +231,14 @@ impl RestoreArgs {
             }
             failure
         };
-        let identities = self.identity_file.as_deref().map(Identities::load);
+        let identities = self.identity_file.as_deref().map(DecryptionKeys::load);
         let identities = identities.transpose().map_err(failed)?;
         let all = bucket.list_generations().await.map_err(failed)?;
         let generation = choose_generation(&all, self.generation.as_ref()).map_err(failed)?;
         session.print_note(&format!(
             "downloading and verifying generation {} ({})",
             generation.id,
-            disk_bytes(generation.bytes)
+            format_disk_bytes(generation.bytes)
         ));
         let target = restore.state_path();
         let download = GenerationDownload::start(bucket, generation, identities.as_ref(), &target)
@@ -253,7 +253,7 @@ impl RestoreArgs {
     }
 
     /// Copies the state into the new directory, and verifies it there.
-    fn load(
+    fn copy_and_verify_state(
         &self,
         restore: &ClusterRestore,
         keyring: &Keyring,
@@ -282,7 +282,7 @@ impl RestoreArgs {
 
     fn read_state(&self, restore: &ClusterRestore) -> Result<(ClusterRow, StateSummary), CliError> {
         let read = open_state(&restore.state_path())
-            .and_then(|view| Ok((query::cluster(&view)?, StateSummary::from_view(&view)?)));
+            .and_then(|view| Ok((query::cluster_identity(&view)?, StateSummary::from_view(&view)?)));
         let message = match read.map_err(|error| self.to_cli_error(error.into()))? {
             (Some(source), state) if state.format <= NEWEST => return Ok((source, state)),
             (Some(_), state) => format!(
@@ -303,7 +303,7 @@ impl RestoreArgs {
             "credential keys are missing (listed as id.fingerprint): {}",
             missing.join(", ")
         );
-        let error = CliError::new(self.describe_action(), message).with_exit(ExitKind::Conflict);
+        let error = CliError::new(self.describe_action(), message).with_exit_kind(ExitKind::Conflict);
         Err(error.with_suggested_command("the same command with a --keys-file that has these keys, or with --without-keys if they are lost"))
     }
 
@@ -315,7 +315,7 @@ impl RestoreArgs {
             "restore from another node or a backup, or use --without-log if only the log is damaged",
         );
         let is_refused = matches!(error, StartError::Rejected { .. });
-        CliError::new(self.describe_action(), message).with_exit(if is_refused {
+        CliError::new(self.describe_action(), message).with_exit_kind(if is_refused {
             ExitKind::Conflict
         } else {
             ExitKind::Failed

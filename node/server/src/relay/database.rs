@@ -114,7 +114,7 @@ impl DatabaseConfig {
                 trust::tls_config(roots).map(trust::disable_verification),
             ),
             ("prefer" | "require" | "verify-ca", _) => {
-                (SslMode::Require, trust::tls_config_for_any_name(roots))
+                (SslMode::Require, trust::tls_config_with_lax_name_check(roots))
             }
             ("verify-full", _) => (SslMode::Require, trust::tls_config(roots)),
             _ => {

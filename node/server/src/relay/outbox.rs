@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use tokio_postgres::types::{ToSql, Type};
 
 use crate::relay::database::{Connection, DatabaseConfig};
-use crate::relay::holds::HoldScope;
+use crate::relay::holds::BackoffScope;
 use crate::relay::table::TableName;
 
 /// The maximum number of rows in a round. It is large enough to keep a cluster busy.
@@ -93,16 +93,16 @@ impl<'a> Outbox<'a> {
         // Check the privileges before anything is published. A row that cannot be deleted would be published again
         // whenever its idempotency key expires.
         outbox.delete(&[]).await?;
-        outbox.reject(&[]).await?;
+        outbox.mark_rows_rejected(&[]).await?;
         Ok(outbox)
     }
 
     /// Tries to become the active relay, and returns whether that succeeded.
-    pub(super) async fn try_lock(&self) -> Result<bool, OutboxError> {
+    pub(super) async fn try_become_active_relay(&self) -> Result<bool, OutboxError> {
         let rows = self.query(LOCK, &[]).await?;
         let locked = rows.first().map(|row| row.try_get::<_, bool>(0)).transpose()? == Some(true);
         if locked {
-            let listen = format!("LISTEN \"{}\"", self.table.channel());
+            let listen = format!("LISTEN \"{}\"", self.table.notify_channel());
             self.query(&listen, &[]).await?;
         }
         Ok(locked)
@@ -114,19 +114,23 @@ impl<'a> Outbox<'a> {
     }
 
     /// Chooses a round from the first `window` rows that are not held back.
-    pub(super) async fn read_round(&self, held: &[HoldScope], window: i64) -> Result<RoundRows, OutboxError> {
+    pub(super) async fn read_round(
+        &self,
+        held: &[BackoffScope],
+        window: i64,
+    ) -> Result<RoundRows, OutboxError> {
         let mut tenants = Vec::new();
         let mut key_tenants = Vec::new();
         let mut keys = Vec::new();
         let mut sequences = Vec::new();
         for scope in held {
             match scope {
-                HoldScope::Tenant(tenant) => tenants.push(tenant.as_str()),
-                HoldScope::Key(tenant, key) => {
+                BackoffScope::Tenant(tenant) => tenants.push(tenant.as_str()),
+                BackoffScope::Key(tenant, key) => {
                     key_tenants.push(tenant.as_str());
                     keys.push(key.as_str());
                 }
-                HoldScope::Row(sequence) => sequences.push(*sequence),
+                BackoffScope::Row(sequence) => sequences.push(*sequence),
             }
         }
         let parameters: [(&(dyn ToSql + Sync), Type); 8] = [
@@ -183,7 +187,7 @@ impl<'a> Outbox<'a> {
     }
 
     /// Stores the errors of rows that were rejected permanently.
-    pub(super) async fn reject(&self, rows: &[(i64, String)]) -> Result<(), OutboxError> {
+    pub(super) async fn mark_rows_rejected(&self, rows: &[(i64, String)]) -> Result<(), OutboxError> {
         let sequences: Vec<i64> = rows.iter().map(|(sequence, _)| *sequence).collect();
         // Escape the errors to ASCII, because the database's encoding may be unable to store other characters.
         let errors: Vec<String> = rows.iter().map(|(_, error)| escape_non_ascii(error)).collect();

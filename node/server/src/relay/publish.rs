@@ -10,7 +10,7 @@ use pushrail_api::{Client, failure};
 use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Status};
 
-use crate::relay::holds::HoldScope;
+use crate::relay::holds::BackoffScope;
 use crate::relay::outbox::OutboxRow;
 
 /// The maximum rows and bytes of one call. Both leave a margin below a node's limits.
@@ -27,7 +27,7 @@ pub(super) enum RowOutcome {
     /// No retry can succeed, so the row keeps this error.
     Rejected(String),
     /// These rows wait, for the cluster's suggested delay if there is one, while other rows continue.
-    Held(HoldScope, Option<Duration>, String),
+    Held(BackoffScope, Option<Duration>, String),
     /// The error affects all rows, so the relay pauses.
     Unavailable(String),
 }
@@ -136,10 +136,10 @@ fn classify_transient_error(row: &OutboxRow, status: &Status) -> RowOutcome {
         .copied()
     {
         Some(reasons::QUOTA_EXCEEDED) => {
-            RowOutcome::Held(HoldScope::Tenant(tenant), failure::retry_after(status), error)
+            RowOutcome::Held(BackoffScope::Tenant(tenant), failure::retry_after(status), error)
         }
         Some(reasons::TENANT_NOT_FOUND | reasons::TENANT_DELETING | reasons::NOT_ALLOWED) => {
-            RowOutcome::Held(HoldScope::Tenant(tenant), None, error)
+            RowOutcome::Held(BackoffScope::Tenant(tenant), None, error)
         }
         Some(
             reasons::NO_QUORUM
@@ -152,8 +152,8 @@ fn classify_transient_error(row: &OutboxRow, status: &Status) -> RowOutcome {
             | reasons::API_KEY_INVALID
             | reasons::API_KEYS_UNCONFIRMED,
         ) => RowOutcome::Unavailable(error),
-        _ if key.is_empty() => RowOutcome::Held(HoldScope::Row(row.sequence), None, error),
-        _ => RowOutcome::Held(HoldScope::Key(tenant, key.clone()), None, error),
+        _ if key.is_empty() => RowOutcome::Held(BackoffScope::Row(row.sequence), None, error),
+        _ => RowOutcome::Held(BackoffScope::Key(tenant, key.clone()), None, error),
     }
 }
 
@@ -202,14 +202,14 @@ mod tests {
             RowOutcome::Published | RowOutcome::Rejected(_) | RowOutcome::Unavailable(_) => None,
         };
 
-        assert_eq!(scope("", "NODE_BUSY"), Some(HoldScope::Row(7)));
+        assert_eq!(scope("", "NODE_BUSY"), Some(BackoffScope::Row(7)));
         assert_eq!(
             scope("k", "NODE_BUSY"),
-            Some(HoldScope::Key("acme".to_owned(), "k".to_owned()))
+            Some(BackoffScope::Key("acme".to_owned(), "k".to_owned()))
         );
         assert_eq!(
             scope("k", "QUOTA_EXCEEDED"),
-            Some(HoldScope::Tenant("acme".to_owned()))
+            Some(BackoffScope::Tenant("acme".to_owned()))
         );
         assert_eq!(scope("k", "NO_QUORUM"), None);
     }

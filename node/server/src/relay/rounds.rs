@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use crate::relay::database::DatabaseConfig;
-use crate::relay::holds::{HoldScope, RetryHolds};
+use crate::relay::holds::{BackoffScope, RetryBackoffs};
 use crate::relay::outbox::{Outbox, OutboxError, ROUND_ROWS_MAX, RoundRows};
 use crate::relay::probes::ProbeServer;
 use crate::relay::publish::{RowOutcome, publish};
@@ -38,31 +38,31 @@ impl Relay<'_> {
     /// Relays rows until `stop` is cancelled, and reconnects after every database error.
     pub(super) async fn run(&self) {
         while !self.stop.is_cancelled() {
-            if let Err(error) = Box::pin(self.run_connection()).await {
+            if let Err(error) = Box::pin(self.connect_and_relay()).await {
                 warn!(error = %error_chain(&error), "cannot use the outbox table");
                 self.probes.update(|state| {
                     state.active = false;
                     state.problem = Some("cannot use the outbox table");
                 });
-                self.pause().await;
+                self.sleep_one_interval().await;
             }
         }
     }
 
-    async fn run_connection(&self) -> Result<(), OutboxError> {
+    async fn connect_and_relay(&self) -> Result<(), OutboxError> {
         let outbox = Outbox::open(self.database, self.table).await?;
         info!("connected to the database, and waiting for the lock");
-        while !outbox.try_lock().await? {
+        while !outbox.try_become_active_relay().await? {
             self.measure_backlog(&outbox).await?;
             self.probes.update(|state| state.problem = None);
-            self.pause().await;
+            self.sleep_one_interval().await;
             if self.stop.is_cancelled() {
                 return Ok(());
             }
         }
         info!("this relay is now active");
         self.probes.update(|state| state.active = true);
-        let mut holds = RetryHolds::default();
+        let mut holds = RetryBackoffs::default();
         let mut measure_at = Instant::now();
         let mut deep_scan_at = Instant::now();
         while !self.stop.is_cancelled() {
@@ -70,8 +70,12 @@ impl Relay<'_> {
                 self.measure_backlog(&outbox).await?;
                 measure_at = Instant::now() + INTERVAL;
             }
-            let round =
-                read_next_round(&outbox, &holds.held_scopes(Instant::now()), &mut deep_scan_at).await?;
+            let round = read_next_round(
+                &outbox,
+                &holds.scopes_in_backoff(Instant::now()),
+                &mut deep_scan_at,
+            )
+            .await?;
             if round.scanned > 0 {
                 self.relay_round(&outbox, round, &mut holds).await?;
                 continue;
@@ -79,7 +83,7 @@ impl Relay<'_> {
             self.probes.update(|state| state.problem = None);
             tokio::select! {
                 () = outbox.wait_for_change() => {}
-                () = self.pause() => {}
+                () = self.sleep_one_interval() => {}
             }
         }
         Ok(())
@@ -90,7 +94,7 @@ impl Relay<'_> {
         &self,
         outbox: &Outbox<'_>,
         round: RoundRows,
-        holds: &mut RetryHolds,
+        holds: &mut RetryBackoffs,
     ) -> Result<(), OutboxError> {
         let outcomes = publish(self.client, &round.rows).await;
         let mut published = Vec::new();
@@ -101,7 +105,7 @@ impl Relay<'_> {
         // Order: release before holding, because a tenant can reach its quota in the middle of a round.
         for (row, outcome) in &outcomes {
             if *outcome == RowOutcome::Published {
-                holds.release(&row.event.tenant, &row.event.ordering_key);
+                holds.reset_backoff(&row.event.tenant, &row.event.ordering_key);
             }
         }
         for (row, outcome) in outcomes {
@@ -110,7 +114,7 @@ impl Relay<'_> {
                 RowOutcome::Published => published.push(sequence),
                 RowOutcome::Rejected(error) => rejected.push((sequence, error)),
                 RowOutcome::Held(scope, delay, error) => {
-                    if holds.hold(scope, delay, now) {
+                    if holds.back_off(scope, delay, now) {
                         newly_held = Some((sequence, error));
                     }
                 }
@@ -121,7 +125,7 @@ impl Relay<'_> {
             outbox.delete(&published).await?;
         }
         if !rejected.is_empty() {
-            outbox.reject(&rejected).await?;
+            outbox.mark_rows_rejected(&rejected).await?;
             warn!(
                 rows = rejected.len(),
                 "rows were rejected permanently; see their error column"
@@ -136,7 +140,7 @@ impl Relay<'_> {
         });
         if let Some(error) = unavailable {
             warn!(%error, "cannot publish to the cluster");
-            self.pause().await;
+            self.sleep_one_interval().await;
         }
         Ok(())
     }
@@ -149,7 +153,7 @@ impl Relay<'_> {
     }
 
     /// Waits for one interval, or until the relay is stopped.
-    async fn pause(&self) {
+    async fn sleep_one_interval(&self) {
         timeout(INTERVAL, self.stop.cancelled()).await.ok();
     }
 }
@@ -158,7 +162,7 @@ impl Relay<'_> {
 /// rows behind them, which would otherwise wait until those keys have been published one row at a time.
 async fn read_next_round(
     outbox: &Outbox<'_>,
-    held: &[HoldScope],
+    held: &[BackoffScope],
     deep_scan_at: &mut Instant,
 ) -> Result<RoundRows, OutboxError> {
     let round = outbox.read_round(held, ROUND_ROWS_MAX).await?;

@@ -30,7 +30,7 @@ impl TableName {
     }
 
     /// The channel that the table's trigger notifies, which is the name without its schema.
-    pub(super) fn channel(&self) -> &str {
+    pub(super) fn notify_channel(&self) -> &str {
         self.0.rsplit('.').next().unwrap_or_default()
     }
 }
@@ -46,7 +46,7 @@ mod tests {
         let table = TableName::parse("app.Outbox").unwrap();
 
         assert_eq!(table.render_sql("FROM {table}"), r#"FROM "app"."Outbox""#);
-        assert_eq!(table.channel(), "Outbox");
+        assert_eq!(table.notify_channel(), "Outbox");
         for invalid in ["", "a.", "a.b.c", "a\"b", "a'b", "a b", &"a".repeat(64)] {
             assert!(TableName::parse(invalid).is_err(), "{invalid}");
         }
@@ -68,7 +68,7 @@ mod tests {
                     .iter()
                     .all(|name| (1..=NAME_BYTES_MAX).contains(&name.len()))
             );
-            assert_eq!(names.last(), Some(&table.channel()));
+            assert_eq!(names.last(), Some(&table.notify_channel()));
         });
     }
 }

@@ -29,7 +29,10 @@ pub(super) const RETRY_DELAYS_SECONDS: [i64; 6] = [1, 2, 5, 10, 30, 60];
 const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Creates everything that is missing.
-pub(super) async fn create_all(nodes: &[NodePorts; NODES], webhook_url: &str) -> Result<(), SandboxError> {
+pub(super) async fn create_missing_objects(
+    nodes: &[NodePorts; NODES],
+    webhook_url: &str,
+) -> Result<(), SandboxError> {
     let client = client(nodes).map_err(|error| setup_error("connect to the nodes", error))?;
     let members = nodes.iter().zip(1..).map(|(ports, node)| MemberAddresses {
         node,
@@ -64,7 +67,7 @@ pub(super) async fn create_all(nodes: &[NodePorts; NODES], webhook_url: &str) ->
         .map_err(|error| setup_error("create the destination", error))?;
     // The route has a generated ID, so creating it again could add a duplicate. Create it only if no route leads to the
     // receiver.
-    let routed = is_routed(&client).await;
+    let routed = has_route_to_receiver(&client).await;
     if routed.map_err(|error| setup_error("list the routes", error))? {
         return Ok(());
     }
@@ -83,7 +86,7 @@ pub(super) async fn create_all(nodes: &[NodePorts; NODES], webhook_url: &str) ->
 }
 
 /// Whether any route leads to the receiver.
-async fn is_routed(client: &Client) -> Result<bool, ClientError> {
+async fn has_route_to_receiver(client: &Client) -> Result<bool, ClientError> {
     let level = consistency::Level::Linearizable(consistency::Linearizable {});
     let mut request = ListRoutesRequest {
         tenant: TENANT.to_owned(),
@@ -110,7 +113,7 @@ where
     F: Future<Output = Result<T, ClientError>>,
 {
     let first = call("sandbox".to_owned()).await.map(drop);
-    if !first.as_ref().is_err_and(is_removed) {
+    if !first.as_ref().is_err_and(is_removed_since_error) {
         return ignore_already_exists(first);
     }
     let recreated = call(random_id("sandbox")).await.map(drop);
@@ -120,7 +123,7 @@ where
     ignore_already_exists(recreated)
 }
 
-fn is_removed(error: &ClientError) -> bool {
+fn is_removed_since_error(error: &ClientError) -> bool {
     let reason = error.status().and_then(failure::reason);
     reason.as_deref() == Some(REMOVED_SINCE.name)
 }

@@ -18,7 +18,7 @@ use super::objects::{Application, Endpoint, EventType};
 use super::plan::{self, EndpointPlanner, ORIGIN_LABEL};
 use super::report::{ImportReport, ObjectKind, ObjectOutcome, ReportEntry};
 use super::source::SvixClient;
-use crate::change_args::linearizable;
+use crate::change_args::linearizable_consistency;
 use crate::error::CliError;
 
 /// The error reasons that concern only the object being created. Any other error ends the import.
@@ -123,7 +123,7 @@ impl SvixCopier<'_> {
     async fn fetch_tenant(&self, id: &str) -> Result<Option<Tenant>, CliError> {
         let request = GetTenantRequest {
             tenant: id.to_owned(),
-            consistency: linearizable(),
+            consistency: linearizable_consistency(),
         };
         match self.client.get_tenant(request).await {
             Ok(response) => Ok(response.tenant),
@@ -175,7 +175,7 @@ impl SvixCopier<'_> {
             .get_endpoint_details(&application.id, &endpoint.id)
             .await?;
         let mut plan = self.planner.plan_endpoint(application, endpoint, &details);
-        if let Some(reason) = self.transform_rejection(&plan.destination).await? {
+        if let Some(reason) = self.fetch_transform_rejection(&plan.destination).await? {
             plan.remove_transform(&reason);
         }
         entry.switched_off |= plan.routes.iter().all(|route| route.disabled);
@@ -219,7 +219,7 @@ impl SvixCopier<'_> {
 
     /// Returns why the cluster rejects a destination's transform, if it does. Every run asks again, so an import that
     /// was interrupted before the route was created still switches that route off.
-    async fn transform_rejection(
+    async fn fetch_transform_rejection(
         &self,
         destination: &CreateDestinationRequest,
     ) -> Result<Option<String>, CliError> {

@@ -9,7 +9,7 @@ use pushrail_api::v1::{
     ListRoutesRequest, Route, Tenant,
 };
 
-use crate::change_args::linearizable;
+use crate::change_args::linearizable_consistency;
 use crate::error::CliError;
 use crate::session::ErrorContext as _;
 
@@ -46,7 +46,7 @@ pub(super) async fn read_inventory(
     let mut request = ListDestinationsRequest {
         tenant: tenant.tenant.clone(),
         page_size: PAGE_SIZE,
-        consistency: linearizable(),
+        consistency: linearizable_consistency(),
         ..ListDestinationsRequest::default()
     };
     loop {
@@ -67,7 +67,7 @@ pub(super) async fn read_inventory(
     let mut request = ListRoutesRequest {
         tenant: tenant.tenant.clone(),
         page_size: PAGE_SIZE,
-        consistency: linearizable(),
+        consistency: linearizable_consistency(),
         ..ListRoutesRequest::default()
     };
     loop {
@@ -117,7 +117,7 @@ pub(super) async fn list_event_types(client: &Client) -> Result<BTreeSet<String>
     let mut request = ListEventTypesRequest {
         brief: true,
         page_size: PAGE_SIZE,
-        consistency: linearizable(),
+        consistency: linearizable_consistency(),
         ..ListEventTypesRequest::default()
     };
     let mut names = BTreeSet::new();
@@ -157,7 +157,7 @@ async fn list_changes(
     }
     let action = || "read the change log".to_owned();
     request.page_size = PAGE_SIZE;
-    request.consistency = linearizable();
+    request.consistency = linearizable_consistency();
     loop {
         let page = client.list_changes(request.clone()).await.with_action(action)?;
         found.extend(

@@ -88,7 +88,7 @@ pub(super) fn convert_event_type(
 
 /// Converts an application.
 pub(super) fn convert_application(from: &Application, problems: &mut Vec<String>) -> CreateTenantRequest {
-    problems.extend(uid_problem("the UID", from.uid.as_deref(), &from.id));
+    problems.extend(invalid_uid_warning("the UID", from.uid.as_deref(), &from.id));
     if let Some(rate) = from.throttle_rate.or(from.rate_limit) {
         problems.push(format!(
             "the limit of {rate} messages per second now applies to each destination separately"
@@ -133,12 +133,12 @@ impl EndpointPlanner {
     ) -> EndpointPlan {
         let mut blockers = Vec::new();
         let mut omissions = Vec::new();
-        blockers.extend(uid_problem(
+        blockers.extend(invalid_uid_warning(
             "the application's UID",
             application.uid.as_deref(),
             &application.id,
         ));
-        blockers.extend(uid_problem("the UID", from.uid.as_deref(), &from.id));
+        blockers.extend(invalid_uid_warning("the UID", from.uid.as_deref(), &from.id));
         let (settings, credential) = self.settings_and_credential(from, details, &mut blockers);
         let rates = [
             from.throttle_rate,
@@ -164,7 +164,7 @@ impl EndpointPlanner {
             ..CreateDestinationRequest::default()
         };
 
-        let lists = pattern_lists(from, &mut blockers);
+        let lists = split_patterns_into_routes(from, &mut blockers);
         let route = |(index, patterns): (usize, Vec<String>)| CreateRouteRequest {
             tenant: destination.tenant.clone(),
             route: match index {
@@ -193,7 +193,7 @@ impl EndpointPlanner {
         details: &EndpointDetails,
         blockers: &mut Vec<String>,
     ) -> (Value, Value) {
-        let (url, login) = split_login(&from.url);
+        let (url, login) = split_url_and_basic_auth(&from.url);
         let mut requested = BTreeMap::from_iter(login.map(|login| ("authorization".to_owned(), login)));
         for (name, value) in &details.headers.headers {
             requested.insert(name.to_lowercase(), value.trim().to_owned());
@@ -248,12 +248,12 @@ impl EndpointPlanner {
             credential: json!({ "secret": secret, "headers": headers }).to_string().into(),
             ..DestinationSpec::default()
         };
-        let invalid = registry::open(&spec, &self.net).err()?;
+        let invalid = registry::open_destination_client(&spec, &self.net).err()?;
         invalid.into_iter().next().map(|first| first.reason)
     }
 }
 
-fn uid_problem(subject: &str, uid: Option<&str>, svix_id: &str) -> Option<String> {
+fn invalid_uid_warning(subject: &str, uid: Option<&str>, svix_id: &str) -> Option<String> {
     let uid = uid.filter(|uid| uid.parse::<TenantId>().is_err())?;
     Some(format!(
         "{subject} `{uid}` is not a valid ID (up to {} letters, digits, `-`, `_` and `.`), so {svix_id} is used instead",
@@ -263,7 +263,7 @@ fn uid_problem(subject: &str, uid: Option<&str>, svix_id: &str) -> Option<String
 
 /// Removes the fragment, user name and password from a URL. Returns the URL, and the `authorization` header that Svix
 /// sends for the user name and password.
-fn split_login(text: &str) -> (String, Option<String>) {
+fn split_url_and_basic_auth(text: &str) -> (String, Option<String>) {
     let Ok(mut url) = Url::parse(text) else {
         return (text.to_owned(), None);
     };
@@ -301,7 +301,7 @@ fn convert_transform(details: &EndpointDetails, blockers: &mut Vec<String>) -> S
 }
 
 /// Returns the endpoint's subscription as patterns, divided into lists that each fit into one route.
-fn pattern_lists(from: &Endpoint, blockers: &mut Vec<String>) -> Vec<Vec<String>> {
+fn split_patterns_into_routes(from: &Endpoint, blockers: &mut Vec<String>) -> Vec<Vec<String>> {
     let Some(names) = from.event_types.as_ref().or(from.filter_types.as_ref()) else {
         return vec![vec!["**".to_owned()]];
     };

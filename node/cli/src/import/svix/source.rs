@@ -141,13 +141,16 @@ impl SvixClient {
             objects.extend(page.data);
             if objects.len().max(iterators.len()) > OBJECTS_MAX {
                 let reason = format!("the list has more than {OBJECTS_MAX} entries");
-                return Err(read_error(&url, reason));
+                return Err(read_failed_error(&url, reason));
             }
             if page.done {
                 return Ok(objects);
             }
             let Some(iterator) = page.iterator.filter(|next| iterators.insert(next.clone())) else {
-                return Err(read_error(&url, "the list is incomplete, but has no next page"));
+                return Err(read_failed_error(
+                    &url,
+                    "the list is incomplete, but has no next page",
+                ));
             };
             url.clone_from(&first);
             url.query_pairs_mut().append_pair("iterator", &iterator);
@@ -179,7 +182,7 @@ impl SvixClient {
             tokio::time::sleep(delay.min(DELAY_MAX)).await;
         }
         let last = self.send_once(url).await;
-        last.map_err(|error| read_error(url, root_cause(&error)).with_exit(ExitKind::Unavailable))
+        last.map_err(|error| read_failed_error(url, root_cause(&error)).with_exit_kind(ExitKind::Unavailable))
     }
 
     async fn send_once(&self, url: &Url) -> Result<SvixResponse, reqwest::Error> {
@@ -219,33 +222,33 @@ fn is_transient(status: StatusCode) -> bool {
 fn parse_response<T: DeserializeOwned>(url: &Url, response: SvixResponse) -> Result<T, CliError> {
     let status = response.status;
     if !status.is_success() {
-        let error = read_error(url, format!("the server responded with {status}"));
+        let error = read_failed_error(url, format!("the server responded with {status}"));
         return Err(match status.as_u16() {
             401 | 403 => error
-                .with_exit(ExitKind::NotAllowed)
+                .with_exit_kind(ExitKind::NotAllowed)
                 .with_advice("use an API token of the Svix environment, and the URL of its region"),
-            404 => error.with_exit(ExitKind::NotFound).with_advice(
+            404 => error.with_exit_kind(ExitKind::NotFound).with_advice(
                 "check that the object exists, and that --from is the server's URL without /api/v1",
             ),
-            _ if is_transient(status) => error.with_exit(ExitKind::Unavailable),
+            _ if is_transient(status) => error.with_exit_kind(ExitKind::Unavailable),
             _ => error,
         });
     }
     let Some(body) = response.body else {
         let reason = format!("the response exceeds {} MiB", RESPONSE_BYTES_MAX >> 20);
-        return Err(read_error(url, reason));
+        return Err(read_failed_error(url, reason));
     };
     // The parser's message is not shown, because it can quote a secret from the response.
     serde_json::from_slice(&body).map_err(|error| {
         let position = format!("line {}, column {}", error.line(), error.column());
-        read_error(
+        read_failed_error(
             url,
             format!("the response is not in the format of Svix's API ({position})"),
         )
     })
 }
 
-fn read_error(url: &Url, reason: impl Into<String>) -> CliError {
+fn read_failed_error(url: &Url, reason: impl Into<String>) -> CliError {
     CliError::new(format!("read {} from Svix", url.path()), reason)
 }
 

@@ -78,7 +78,7 @@ impl EndpointTable {
                 has_new_failure: false,
                 checks_left,
             };
-            table.record_attempt(endpoint, result, replica.lease().state_now());
+            table.record_attempt(endpoint, result, replica.lease().state_time_now());
         })
     }
 

@@ -37,7 +37,7 @@ pub(super) async fn run(
         let Some(outage) = *outages.borrow_and_update() else {
             continue;
         };
-        if read_state(replica, |view| query::format(view)).await? < FORMAT_V2 {
+        if read_state(replica, |view| query::data_format(view)).await? < FORMAT_V2 {
             continue;
         }
         let shards = stream::iter(ShardId::all()).map(|shard| retry_shard(replica, outage, shard));
@@ -73,7 +73,7 @@ async fn retry_destination(
             tokio::time::sleep(REPEAT_PAUSE).await;
             continue;
         }
-        let from = from.max((lease.state_now().plus(DUE_SOON), EventSeq::ZERO));
+        let from = from.max((lease.state_time_now().plus(DUE_SOON), EventSeq::ZERO));
         let step = read_state(replica, move |view| next_retry_step(view, outage, queue, from)).await?;
         if let Some(command) = step.command {
             let (count, started_at) = (command.deliveries.len(), Instant::now());

@@ -33,8 +33,8 @@ fn row(due: u64, index: u64) -> ScheduleRow {
 }
 
 /// A delivery that was not sent.
-fn unsent_delivery(seq: EventSeq) -> ReturnedDelivery {
-    ReturnedDelivery::new_unsent(seq)
+fn unsent_delivery(seq: EventSeq) -> DeliveryToRequeue {
+    DeliveryToRequeue::new_unsent(seq)
 }
 
 impl QueueHarness {
@@ -101,7 +101,7 @@ impl QueueHarness {
 
     fn end_request(&mut self, queue: QueueKey) {
         self.queue
-            .finish_request(queue, 1, ExchangeResult::Succeeded, self.now);
+            .finish_request(queue, 1, RequestHealthSignal::Succeeded, self.now);
     }
 
     fn record_attempt(&mut self, queue: QueueKey, row: ScheduleRow) {

@@ -77,7 +77,7 @@ fn batch_window_starts_at_first_attempt() {
         next_proposal(&mut pending, now + BATCH_WINDOW),
         Some((vec![0, 1, 2], ProposalUrgency::CanWait))
     );
-    assert_eq!(pending.next_due(), None);
+    assert_eq!(pending.next_proposal_time(), None);
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn proposal_is_size_limited_but_never_empty() {
     let mut waiting: VecDeque<_> = (0..4).map(|index| completed_attempt(index, long)).collect();
     waiting.push_back(completed_attempt(9, PROPOSAL_BYTES_TARGET * 2));
 
-    let sizes = [(); 4].map(|()| take_proposal(&mut waiting).len());
+    let sizes = [(); 4].map(|()| take_attempts_for_proposal(&mut waiting).len());
 
     assert_eq!(sizes, [2, 2, 1, 0]);
 }
@@ -175,7 +175,7 @@ fn size_includes_rejected_batch_responses() {
         completed
     };
 
-    let taken = take_proposal(&mut (0..1000).map(rejected).collect());
+    let taken = take_attempts_for_proposal(&mut (0..1000).map(rejected).collect());
 
     assert!(
         taken.len() * 16 * 1024 <= PROPOSAL_BYTES_TARGET,

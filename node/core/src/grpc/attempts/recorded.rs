@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use pushrail_api::v1::{ListAttemptsRequest, ListAttemptsResponse, Order};
-use pushrail_machine::query::recorded::{self, AttemptsEnd};
+use pushrail_machine::query::recorded::{self, AttemptsEndPosition};
 use pushrail_machine::query::{self, config, event};
 use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::format::FORMAT_V2;
@@ -27,7 +27,7 @@ use crate::operations::parse;
 use crate::operations::{ApiOperations, long_poll};
 
 /// Returns how long a request may wait for new attempts.
-pub(super) fn parse_wait(request: &ListAttemptsRequest) -> Result<Duration, ApiError> {
+pub(super) fn parse_long_poll_timeout(request: &ListAttemptsRequest) -> Result<Duration, ApiError> {
     if request.order() == Order::NewestFirst {
         let reason = "must be oldest first or omitted when `by_record` is set";
         return Err(ApiError::invalid("order", reason));
@@ -44,7 +44,7 @@ pub(super) fn parse_wait(request: &ListAttemptsRequest) -> Result<Duration, ApiE
 }
 
 /// Returns a page. If it would be empty and the request sets `wait`, waits for new attempts until `until`.
-pub(super) async fn list(
+pub(super) async fn list_or_wait_for_attempts(
     operations: &ApiOperations,
     request: &ListAttemptsRequest,
     until: Instant,
@@ -53,7 +53,7 @@ pub(super) async fn list(
     let mut freshness = parse::freshness(request.consistency.as_ref())?;
     let filter = AttemptsQuery::from_request(request)?;
     let page_request = parse_page_request(request)?;
-    let follower = match parse_wait(request)? {
+    let follower = match parse_long_poll_timeout(request)? {
         Duration::ZERO => None,
         _ => Some(operations.reserve_long_poll(&tenant)?),
     };
@@ -67,14 +67,15 @@ pub(super) async fn list(
             let filter = filter.clone();
             let after = after.clone();
             move |view: &dyn StoreReader, tenant: &Tenant| {
-                let end = AttemptsEnd::from_view(view, (Partition::for_tenant(&tenant.id), tenant.number))?;
+                let end =
+                    AttemptsEndPosition::from_view(view, (Partition::for_tenant(&tenant.id), tenant.number))?;
                 let after = if from_now {
-                    Some(end.cursor(LogIndex(u64::MAX)))
+                    Some(end.cursor_for_later_attempts(LogIndex(u64::MAX)))
                 } else {
                     after.clone()
                 };
                 let found = find_page(&filter, view, tenant, rows, after.as_deref())?;
-                Ok((query::format(view)?, end, found))
+                Ok((query::data_format(view)?, end, found))
             }
         };
         let queried = operations.query_tenant(freshness, &tenant, query).await?;
@@ -89,7 +90,11 @@ pub(super) async fn list(
         let is_at_end = next.is_none();
         // Computes the position after all attempts in this view of the state. Attempts that are recorded later sort
         // after this position on every node.
-        let end = || follower.is_some().then(|| end.cursor(queried.token.index));
+        let end = || {
+            follower
+                .is_some()
+                .then(|| end.cursor_for_later_attempts(queried.token.index))
+        };
         let next = next.or_else(end);
         if !attempts.is_empty() || follower.is_none() || Instant::now() >= until {
             return Ok(ListAttemptsResponse {
@@ -122,7 +127,7 @@ fn find_page(
 ) -> Result<AttemptsQueryResult, StoreError> {
     let mut filter = query.filter.clone();
     if let Some(id) = &query.destination {
-        let Some(destination) = config::last_destination(view, tenant, id)? else {
+        let Some(destination) = config::current_or_removed_destination(view, tenant, id)? else {
             return Ok(AttemptsQueryResult::NoDestination);
         };
         filter.destination = Some(destination.number);
@@ -139,7 +144,7 @@ fn find_page(
     }
     let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
     let page = read_page(rows, after, estimate_size, |from, budget| {
-        recorded::list(view, tenant_key, &filter, from, budget)
+        recorded::list_attempts_in_recording_order(view, tenant_key, &filter, from, budget)
     })?;
     Ok(AttemptsQueryResult::Page {
         attempts: records_to_proto(view, &page.rows)?,
@@ -172,10 +177,10 @@ mod tests {
             nanos: 0,
         });
 
-        assert_eq!(parse_wait(&valid), Ok(Duration::from_secs(1)));
-        assert_eq!(parse_wait(&long), Ok(Duration::from_secs(30)));
+        assert_eq!(parse_long_poll_timeout(&valid), Ok(Duration::from_secs(1)));
+        assert_eq!(parse_long_poll_timeout(&long), Ok(Duration::from_secs(30)));
         for (invalid, field) in invalid.iter().zip(["order", "until", "wait"]) {
-            let rejected = parse_wait(invalid).unwrap_err();
+            let rejected = parse_long_poll_timeout(invalid).unwrap_err();
             assert!(
                 matches!(&rejected, ApiError::Invalid(errors) if errors[0].field == field),
                 "{rejected:?}"

@@ -39,7 +39,7 @@ pub(super) fn diff_fields(change: &Change) -> Vec<FieldChange> {
             after: after.get(index).map(|(_, value)| value.clone()),
             secret: false,
         })
-        .filter(|field| field.before != field.after && !is_new_and_empty(field))
+        .filter(|field| field.before != field.after && !is_empty_field_of_later_release(field))
         .collect();
     if details.refilter && details.before.is_none() {
         changed.push(FieldChange {
@@ -108,7 +108,7 @@ pub(super) fn diff_fields(change: &Change) -> Vec<FieldChange> {
 
 /// Whether a field was added after the first release and is empty. Such fields are omitted, so that old changes are
 /// displayed as before.
-fn is_new_and_empty(field: &FieldChange) -> bool {
+fn is_empty_field_of_later_release(field: &FieldChange) -> bool {
     let is_empty = |value: &Option<String>| value.as_deref().unwrap_or_default().is_empty();
     FIELDS_ADDED_LATER.contains(&field.field.as_str()) && is_empty(&field.before) && is_empty(&field.after)
 }

@@ -29,8 +29,8 @@ pub(super) async fn count(
     let mut validator = FieldValidator::default();
     let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
     let destination: Option<DestinationId> = validator.parse_id("destination", &request.destination);
-    let parts = validate_parts(&mut validator, request.parts);
-    let (tenant, destination) = validator.finish(tenant.zip(destination))?;
+    let parts = validate_interval_count(&mut validator, request.parts);
+    let (tenant, destination) = validator.into_result(tenant.zip(destination))?;
     let cause = filter::parse_cause(request.cause)?;
     let freshness = parse::freshness(request.consistency.as_ref())?;
     let token_filter = CountDeadLettersRequest {
@@ -38,14 +38,14 @@ pub(super) async fn count(
         consistency: None,
         ..request.clone()
     };
-    let page_request = PageRequest::parse_for_message(0, &request.page_token, "deaths", &token_filter)?;
+    let page_request = PageRequest::parse_for_list_request(0, &request.page_token, "deaths", &token_filter)?;
     let cursor = page_request
         .after
         .as_deref()
         .map(CountCursor::decode)
         .transpose()?;
     // The time range excludes its end, so add one microsecond to include a dead letter that is created right now.
-    let now = operations.replica().lease().state_now().plus(Span(1));
+    let now = operations.replica().lease().state_time_now().plus(Span(1));
     let query = move |view: &dyn StoreReader, tenant: &Tenant| {
         let scope = (Partition::for_tenant(&tenant.id), tenant.number);
         let Some(destination) = config::destination(view, tenant, &destination)? else {
@@ -86,10 +86,10 @@ pub(super) async fn count(
 }
 
 /// Validates the number of parts that the time range is divided into. 0 selects the default.
-pub(in crate::grpc) fn validate_parts(validator: &mut FieldValidator, parts: u32) -> u32 {
+pub(in crate::grpc) fn validate_interval_count(validator: &mut FieldValidator, parts: u32) -> u32 {
     if parts > limits::COUNT_PARTS_MAX {
         let reason = format!("must be at most {}, got {parts}", limits::COUNT_PARTS_MAX);
-        validator.reject("parts", reason);
+        validator.add_error("parts", reason);
     }
     if parts == 0 { PARTS_DEFAULT } else { parts }
 }

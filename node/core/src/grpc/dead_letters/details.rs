@@ -28,7 +28,7 @@ use crate::operations::parse;
 const ATTEMPTS_MAX: usize = limits::ATTEMPT_MARKS_MAX;
 
 /// Explains one dead letter.
-pub(in crate::grpc) async fn get(
+pub(in crate::grpc) async fn get_dead_letter(
     operations: &ApiOperations,
     request: GetDeadLetterRequest,
 ) -> Result<GetDeadLetterResponse, ApiError> {
@@ -68,7 +68,7 @@ pub(in crate::grpc) async fn count_by_cause(
         };
         let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
         let page = dead_letters::count_by_cause(view, tenant_key, number, after.as_deref(), rows)?;
-        let counting = dead_letters::counting_cursor(view)?.is_some();
+        let counting = dead_letters::cause_count_backfill_cursor(view)?.is_some();
         Ok(Some((
             cause_groups_to_proto(view, tenant_key, &page.rows)?,
             page.next,
@@ -139,7 +139,7 @@ fn read_details(
 fn cause_groups_to_proto(
     view: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
-    groups: &[dead_letters::CauseTotal],
+    groups: &[dead_letters::DeadLetterCountByCause],
 ) -> Result<Vec<DeadLetterCause>, StoreError> {
     let mut names: HashMap<DestinationNo, String> = HashMap::new();
     let mut causes = Vec::with_capacity(groups.len());
@@ -190,7 +190,7 @@ pub(in crate::grpc) fn dead_letter_to_proto(
             .unwrap_or_default(),
         died: convert::moment(dead_letter.died),
         run: dead_letter.run.0,
-        reason: i32::from(convert::death_reason_to_proto(dead_letter.reason)),
+        reason: i32::from(convert::dead_letter_reason_to_proto(dead_letter.reason)),
         cause: i32::from(convert::cause(dead_letter.cause)),
         status: dead_letter.status.map(u32::from),
         detail: dead_letter.detail.clone(),

@@ -45,13 +45,13 @@ pub(in crate::grpc) async fn start(
         | DeadLetterJobKind::Recover
         | DeadLetterJobKind::Backfill
         | DeadLetterJobKind::Unspecified => {
-            validator.reject("kind", "must be replay or discard");
+            validator.add_error("kind", "must be replay or discard");
             None
         }
     };
     let rate = validate_rate_limit(&mut validator, request.rate_limit);
     let cause = filter::parse_cause(request.cause);
-    let ((tenant, destination), kind) = validator.finish(tenant.zip(destination).zip(kind))?;
+    let ((tenant, destination), kind) = validator.into_result(tenant.zip(destination).zip(kind))?;
     if request.retransform && kind != JobKind::Replay {
         return Err(ApiError::invalid("retransform", "applies only to replay jobs"));
     }
@@ -90,7 +90,7 @@ pub(in crate::grpc) async fn get(
     let freshness = parse::freshness(request.consistency.as_ref())?;
     let query = move |view: &dyn StoreReader, tenant: &Tenant| {
         let job = jobs::job(view, Partition::for_tenant(&tenant.id), tenant.number, number)?;
-        job.map(|job| JobWithDestination::resolve(view, tenant, job))
+        job.map(|job| JobWithDestination::look_up_destination_id(view, tenant, job))
             .transpose()
     };
     let queried = operations.query_tenant(freshness, &tenant, query).await?;
@@ -116,7 +116,7 @@ pub(in crate::grpc) async fn list(
         let jobs = jobs::list(view, Partition::for_tenant(&tenant.id), tenant.number)?;
         let named = jobs
             .into_iter()
-            .map(|job| JobWithDestination::resolve(view, tenant, job));
+            .map(|job| JobWithDestination::look_up_destination_id(view, tenant, job));
         named.collect::<Result<Vec<_>, StoreError>>()
     };
     let queried = operations.query_tenant(freshness, &tenant, query).await?;
@@ -142,7 +142,7 @@ pub(in crate::grpc) async fn cancel(
     let request_id = validator.request_id_or_new(request.request_id);
     let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
     let job: Option<JobId> = validator.parse_id("job", &request.job);
-    let (tenant, JobId(number)) = validator.finish(tenant.zip(job))?;
+    let (tenant, JobId(number)) = validator.into_result(tenant.zip(job))?;
     let command = CancelJob {
         tenant: tenant.clone(),
         job: number,
@@ -208,7 +208,7 @@ async fn set_state(
     let request_id = validator.request_id_or_new(request_id);
     let tenant: Option<TenantId> = validator.parse_id("tenant", &tenant);
     let job: Option<JobId> = validator.parse_id("job", &job);
-    let (tenant, JobId(number)) = validator.finish(tenant.zip(job))?;
+    let (tenant, JobId(number)) = validator.into_result(tenant.zip(job))?;
     let command = SetJobState {
         tenant: tenant.clone(),
         job: number,
@@ -227,7 +227,7 @@ pub(in crate::grpc) fn validate_rate_limit(validator: &mut FieldValidator, rate_
             "must be at most {} events per second, got {rate_limit}",
             limits::JOB_RATE_MAX
         );
-        validator.reject("rate_limit", reason);
+        validator.add_error("rate_limit", reason);
     }
     rate_limit
 }
@@ -275,7 +275,7 @@ pub(in crate::grpc) fn job_to_proto(tenant: &TenantId, named: &JobWithDestinatio
             delivered: outcome.delivered,
             failed: outcome.failed,
             retrying: outcome.retrying,
-            pending: outcome.pending(job.taken),
+            pending: outcome.unattempted_count(job.taken),
             cancelled: outcome.cancelled,
             untracked: outcome.untracked,
         }),

@@ -40,34 +40,35 @@ pub(super) async fn count(
     let mut validator = FieldValidator::default();
     let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
     let destination: Option<DestinationId> = validator.parse_id("destination", &request.destination);
-    let now = operations.replica().lease().state_now();
+    let now = operations.replica().lease().state_time_now();
     let span = validate_time_range(
         &mut validator,
         request.since.as_ref(),
         request.until.as_ref(),
         now,
     );
-    let ((tenant, id), (since, until)) = validator.finish(tenant.zip(destination).zip(span))?;
+    let ((tenant, id), (since, until)) = validator.into_result(tenant.zip(destination).zip(span))?;
     let freshness = parse::freshness(request.consistency.as_ref())?;
     let filter = CountBackfillRequest {
         page_token: String::new(),
         consistency: None,
         ..request.clone()
     };
-    let page = PageRequest::parse_for_message(0, &request.page_token, "backfill", &filter)?;
+    let page = PageRequest::parse_for_list_request(0, &request.page_token, "backfill", &filter)?;
     // The page token carries the end of the time range, so that all pages of one count use the same end.
     let (until, from) = match &page.after {
         Some(token) => decode_cursor(token).ok_or(ApiError::PageToken)?,
         None => (until.min(now), EventSeq::ZERO),
     };
-    let query =
-        move |view: &dyn StoreReader, tenant: &Tenant| resolve_window(view, tenant, &id, (since, until));
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| {
+        time_range_to_log_positions(view, tenant, &id, (since, until))
+    };
     let queried = operations.query_tenant(freshness, &tenant, query).await?;
     let (number, window) = queried
         .value
         .ok_or_else(|| destination_not_found(&request.destination))?;
     let search = BackfillSearch::for_count(number, (window.first.max(from), window.end), COUNT_TIME_LIMIT);
-    let found = operations.count_backfill(&tenant, search).await?;
+    let found = operations.count_backfill_events(&tenant, search).await?;
     let failed = found
         .events
         .iter()
@@ -95,7 +96,7 @@ pub(super) async fn start(
     let request_id = validator.request_id_or_new(request.request_id);
     let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
     let destination: Option<DestinationId> = validator.parse_id("destination", &request.destination);
-    let now = operations.replica().lease().state_now();
+    let now = operations.replica().lease().state_time_now();
     let span = validate_time_range(
         &mut validator,
         request.since.as_ref(),
@@ -106,10 +107,11 @@ pub(super) async fn start(
         0 => limits::REPLAY_RATE_DEFAULT,
         rate => rate,
     };
-    let ((tenant, id), span) = validator.finish(tenant.zip(destination).zip(span))?;
+    let ((tenant, id), span) = validator.into_result(tenant.zip(destination).zip(span))?;
     let destination_id = id.clone();
-    let query =
-        move |view: &dyn StoreReader, tenant: &Tenant| resolve_window(view, tenant, &destination_id, span);
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| {
+        time_range_to_log_positions(view, tenant, &destination_id, span)
+    };
     // Read linearizably, so that the backfill includes every event that was acknowledged before this call.
     let found = operations.query_tenant_until(Freshness::Linearizable, deadline, &tenant, query);
     let (number, window) = found
@@ -120,7 +122,7 @@ pub(super) async fn start(
     let search = BackfillSearch::for_count(number, (window.first, window.end), COUNT_TIME_LIMIT);
     let counted = timeout(
         2 * COUNT_TIME_LIMIT,
-        Box::pin(operations.count_backfill(&tenant, search)),
+        Box::pin(operations.count_backfill_events(&tenant, search)),
     )
     .await;
     let counted = counted.ok().and_then(Result::ok).filter(|found| found.last);
@@ -147,7 +149,7 @@ pub(super) async fn start(
 }
 
 /// Returns a destination's number and the log positions of a time range, or `None` if there is no such destination.
-fn resolve_window(
+fn time_range_to_log_positions(
     view: &dyn StoreReader,
     tenant: &Tenant,
     id: &DestinationId,

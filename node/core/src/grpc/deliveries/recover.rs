@@ -32,12 +32,12 @@ pub(super) async fn start(
     let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
     let destination: Option<DestinationId> = validator.parse_id("destination", &request.destination);
     let rate = validate_rate_limit(&mut validator, request.rate_limit);
-    let (tenant, id) = validator.finish(tenant.zip(destination))?;
+    let (tenant, id) = validator.into_result(tenant.zip(destination))?;
 
     let later = operations
         .replica()
         .lease()
-        .state_now()
+        .state_time_now()
         .plus(limits::RECOVERY_DUE_WITHIN);
     let destination_id = id.clone();
     let query = move |view: &dyn StoreReader, tenant: &Tenant| {
@@ -49,7 +49,7 @@ pub(super) async fn start(
             tenant: tenant.number,
             destination: destination.number,
         };
-        let waiting = replays::count_waiting(view, queue, later, limits::COUNT_READS_MAX)?;
+        let waiting = replays::count_awaiting_retry(view, queue, later, limits::COUNT_READS_MAX)?;
         Ok(Some((destination, waiting)))
     };
     let found = operations.query_tenant_until(Freshness::Linearizable, deadline, &tenant, query);

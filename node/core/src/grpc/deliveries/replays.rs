@@ -22,7 +22,7 @@ use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::convert;
-use crate::grpc::dead_letters::count::validate_parts;
+use crate::grpc::dead_letters::count::validate_interval_count;
 use crate::grpc::dead_letters::jobs::{job_to_proto, validate_rate_limit};
 use crate::grpc::filter;
 use crate::grpc::page::PageRequest;
@@ -38,18 +38,18 @@ pub(super) async fn count(
 ) -> Result<CountReplayResponse, ApiError> {
     let mut validator = FieldValidator::default();
     let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
-    let now = operations.replica().lease().state_now();
+    let now = operations.replica().lease().state_time_now();
     let span = validate_time_range(
         &mut validator,
         request.since.as_ref(),
         request.until.as_ref(),
         now,
     );
-    let parts = validate_parts(&mut validator, request.parts);
-    let (tenant, (since, until)) = validator.finish(tenant.zip(span))?;
+    let parts = validate_interval_count(&mut validator, request.parts);
+    let (tenant, (since, until)) = validator.into_result(tenant.zip(span))?;
     let destination: Option<DestinationId> = filter::parse_optional_id("destination", &request.destination)?;
     let freshness = parse::freshness(request.consistency.as_ref())?;
-    let page_request = PageRequest::parse_for_message(
+    let page_request = PageRequest::parse_for_list_request(
         0,
         &request.page_token,
         "replay",
@@ -88,7 +88,7 @@ pub(super) async fn count(
         .next
         .map(|after| [until.0.to_be_bytes().as_slice(), &after].concat());
     Ok(CountReplayResponse {
-        parts: counted.parts.iter().map(part_to_proto).collect(),
+        parts: counted.parts.iter().map(interval_counts_to_proto).collect(),
         until: convert::moment(until),
         next_page_token: page_request.next_token(next.as_deref()),
         applied: queried.token.to_string(),
@@ -106,7 +106,7 @@ pub(super) async fn start(
     let mut validator = FieldValidator::default();
     let request_id = validator.request_id_or_new(request.request_id);
     let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
-    let now = operations.replica().lease().state_now();
+    let now = operations.replica().lease().state_time_now();
     let span = validate_time_range(
         &mut validator,
         request.since.as_ref(),
@@ -117,7 +117,7 @@ pub(super) async fn start(
         0 => limits::REPLAY_RATE_DEFAULT,
         rate => rate,
     };
-    let (tenant, (since, until)) = validator.finish(tenant.zip(span))?;
+    let (tenant, (since, until)) = validator.into_result(tenant.zip(span))?;
     let destination: Option<DestinationId> = filter::parse_optional_id("destination", &request.destination)?;
     let filter = ReplaySelection {
         since,
@@ -129,7 +129,7 @@ pub(super) async fn start(
     let (window, total) = {
         let destination = destination.clone();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
-            resolve_window(view, tenant, destination.as_ref(), filter)
+            time_range_to_log_positions(view, tenant, destination.as_ref(), filter)
         };
         // Read linearizably, so that the replay includes every event that was acknowledged before this call.
         let found = operations.query_tenant_until(Freshness::Linearizable, deadline, &tenant, query);
@@ -159,7 +159,7 @@ pub(super) async fn start(
 }
 
 /// Starts a job that immediately retries all of a destination's deliveries that are waiting for a retry.
-pub(super) async fn retry_all(
+pub(super) async fn start_retry_all_job(
     operations: &ApiOperations,
     request: RetryAllDeliveriesRequest,
     actor: Actor,
@@ -170,7 +170,7 @@ pub(super) async fn retry_all(
     let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
     let destination: Option<DestinationId> = validator.parse_id("destination", &request.destination);
     let rate = validate_rate_limit(&mut validator, request.rate_limit);
-    let (tenant, destination) = validator.finish(tenant.zip(destination))?;
+    let (tenant, destination) = validator.into_result(tenant.zip(destination))?;
     let total = {
         let destination = destination.clone();
         let query =
@@ -208,16 +208,16 @@ pub(super) fn validate_time_range(
     now: Timestamp,
 ) -> Option<(Timestamp, Timestamp)> {
     let Some(requested_since) = since else {
-        validator.reject("since", "required: specify the start of the time range");
+        validator.add_error("since", "required: specify the start of the time range");
         return None;
     };
     let (since, until) = filter::parse_time_range(Some(requested_since), until);
     if since >= until {
-        validator.reject("until", "must be later than `since`");
+        validator.add_error("until", "must be later than `since`");
         return None;
     }
     if since >= now {
-        validator.reject("since", "must be in the past");
+        validator.add_error("since", "must be in the past");
         return None;
     }
     Some((since, until))
@@ -252,7 +252,7 @@ type WindowAndTotal = (JobWindow, Option<u64>);
 
 /// Returns the log positions at which a time range starts and ends. Also returns the number of deliveries in the range,
 /// unless there are too many to count at once.
-fn resolve_window(
+fn time_range_to_log_positions(
     view: &dyn StoreReader,
     tenant: &Tenant,
     destination: Option<&DestinationId>,
@@ -284,10 +284,10 @@ fn count_awaiting_retry(
         tenant: tenant.number,
         destination: destination.number,
     };
-    replays::count_waiting(view, queue, query::clock(view)?, limits::COUNT_READS_MAX)
+    replays::count_awaiting_retry(view, queue, query::cluster_time(view)?, limits::COUNT_READS_MAX)
 }
 
-fn part_to_proto(part: &IntervalCounts) -> ReplayPart {
+fn interval_counts_to_proto(part: &IntervalCounts) -> ReplayPart {
     let counts = part.counts;
     ReplayPart {
         start: convert::moment(part.start),

@@ -45,7 +45,7 @@ pub(in crate::grpc) async fn replay_event(
     let request_id = validator.request_id_or_new(request.request_id.clone());
     let tenant: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
     let event: Option<EventId> = validator.parse_id("event", &request.event);
-    let (tenant, event) = validator.finish(tenant.zip(event))?;
+    let (tenant, event) = validator.into_result(tenant.zip(event))?;
     let destination: Option<DestinationId> = filter::parse_optional_id("destination", &request.destination)?;
 
     let mut selected = find_event_deliveries(operations, &tenant, event, deadline).await?;
@@ -58,14 +58,14 @@ pub(in crate::grpc) async fn replay_event(
     }
     let replay = StartReplay {
         working_key: operations
-            .accept_caller_key(&tenant, event, &request.event_key)
+            .verify_and_seal_event_key(&tenant, event, &request.event_key)
             .await?,
         retransform: request.retransform,
         refilter: request.refilter,
         tenant,
         request_id,
         deliveries: selected.iter().map(|delivery| delivery.key).collect(),
-        content_hash: convert::content_hash(&ReplayEventRequest {
+        content_hash: convert::request_content_hash(&ReplayEventRequest {
             request_id: String::new(),
             event_key: Default::default(),
             ..request
@@ -94,10 +94,12 @@ pub(in crate::grpc) async fn retry(
     let ids = dead_letters::parse_delivery_ids(&request.deliveries).map_err(|errors| {
         errors
             .into_iter()
-            .for_each(|error| validator.reject(&error.field, error.reason));
+            .for_each(|error| validator.add_error(&error.field, error.reason));
     });
-    let (tenant, ids) = validator.finish(tenant.zip(ids.ok()))?;
-    let keys = operations.delivery_keys(&tenant, ids.clone(), deadline).await?;
+    let (tenant, ids) = validator.into_result(tenant.zip(ids.ok()))?;
+    let keys = operations
+        .look_up_delivery_keys(&tenant, ids.clone(), deadline)
+        .await?;
     let selected = ids.into_iter().zip(keys).map(|(id, key)| (key, id)).collect();
     let selected = query_destination_ids(operations, &tenant, selected, deadline).await?;
 
@@ -105,7 +107,7 @@ pub(in crate::grpc) async fn retry(
         tenant,
         request_id,
         deliveries: selected.iter().map(|error| error.key).collect(),
-        content_hash: convert::content_hash(&RetryDeliveriesRequest {
+        content_hash: convert::request_content_hash(&RetryDeliveriesRequest {
             request_id: String::new(),
             ..request
         }),

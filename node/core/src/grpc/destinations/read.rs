@@ -4,7 +4,7 @@ use pushrail_api::v1::{
     Destination, GetDestinationRequest, GetDestinationResponse, ListDestinationsRequest,
     ListDestinationsResponse,
 };
-use pushrail_machine::query::{assignment, attempts, clock, config, counts, health};
+use pushrail_machine::query::{assignment, attempts, cluster_time, config, counts, health};
 use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::destination;
 use pushrail_model::ids::{DestinationId, TenantId, TenantNo};
@@ -36,13 +36,13 @@ impl DestinationsService {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
         let id: DestinationId = parse::id("destination", &request.destination)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let now = self.operations.replica().lease().state_now();
+        let now = self.operations.replica().lease().state_time_now();
         let query =
             move |view: &dyn StoreReader, tenant: &Tenant| match config::destination(view, tenant, &id)? {
                 Some(destination) => {
                     let found = destination_to_proto(view, tenant, &destination, now)?;
                     let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
-                    let probing = attempts::has_only_transient_failures(
+                    let probing = attempts::recent_requests_failed_transiently(
                         view,
                         tenant_key,
                         destination.number,
@@ -76,8 +76,12 @@ impl DestinationsService {
             consistency: None,
             ..request.clone()
         };
-        let page_request =
-            PageRequest::parse_for_message(request.page_size, &request.page_token, "destinations", &filter)?;
+        let page_request = PageRequest::parse_for_list_request(
+            request.page_size,
+            &request.page_token,
+            "destinations",
+            &filter,
+        )?;
         let queried = match request.tenant.as_str() {
             "" => {
                 self.list_for_all_tenants(&request, &filter, &page_request)
@@ -112,11 +116,11 @@ impl DestinationsService {
         };
         let rows = page_request.rows;
         let filter = filter.clone();
-        let now = self.operations.replica().lease().state_now();
+        let now = self.operations.replica().lease().state_time_now();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             // Limit the number of destinations that are read. If few of them match the filter, the page ends early.
             let reads = limits::LIST_READS_MAX.max(rows + 1);
-            let now = now.max(clock(view)?);
+            let now = now.max(cluster_time(view)?);
             let read = config::destinations(view, tenant, after.as_ref(), reads)?;
             let end = read.last().filter(|_| read.len() == reads);
             let end = end.map(|last| last.id.as_str().as_bytes().to_vec());
@@ -144,10 +148,10 @@ impl DestinationsService {
         let rows = page_request.rows;
         let filter = filter.clone();
         let after = page_request.after.clone();
-        let now = self.operations.replica().lease().state_now();
+        let now = self.operations.replica().lease().state_time_now();
         let query = move |view: &dyn StoreReader| {
             let reads = limits::LIST_READS_MAX.max(rows + 1);
-            let now = now.max(clock(view)?);
+            let now = now.max(cluster_time(view)?);
             let (read, end) = config::all_destinations(view, after.as_deref(), reads)?;
             let mut found = Vec::new();
             let mut owner: Option<(Partition, Tenant)> = None;
@@ -213,8 +217,13 @@ pub(super) fn destination_to_proto(
     let partition = Partition::for_tenant(&tenant.id);
     let counts = counts::for_destination(view, partition, tenant.number, destination.number)?;
     let owner = assignment::for_shard(view, destination.shard)?.map(|ownership| ownership.owner);
-    let health_inputs =
-        health::read_inputs(view, partition, tenant.number, destination, now.max(clock(view)?))?;
+    let health_inputs = health::read_inputs(
+        view,
+        partition,
+        tenant.number,
+        destination,
+        now.max(cluster_time(view)?),
+    )?;
     Ok(convert::destination::to_proto(
         &tenant.id,
         destination,

@@ -79,7 +79,7 @@ pub(super) fn explain(tenant: &TenantId, input: &ExplainInput) -> ExplainEventRe
 }
 
 fn routing_decisions(input: &ExplainInput) -> Vec<RoutingDecision> {
-    let decisions = input.explained.event.new.decisions_with_errors();
+    let decisions = input.explained.event.new.decisions_with_filter_errors();
     decisions
         .map(|(decision, error)| {
             let route = input.routes.iter().find(|route| route.number == decision.route);
@@ -203,7 +203,7 @@ fn determine_next_step(delivery: &Delivery, destination: &Destination, context: 
         DeliveryState::Dead { at, reason } => {
             return Step::Dead(next_step::Dead {
                 at: convert::moment(at),
-                reason: i32::from(convert::death_reason_to_proto(reason)),
+                reason: i32::from(convert::dead_letter_reason_to_proto(reason)),
                 kept_until: convert::moment(at.plus(context.retention.dead_letters())),
             });
         }
@@ -211,7 +211,7 @@ fn determine_next_step(delivery: &Delivery, destination: &Destination, context: 
             return Step::Expired(next_step::Expired {
                 at: convert::moment(at),
                 died: convert::moment(died),
-                reason: i32::from(convert::death_reason_to_proto(reason)),
+                reason: i32::from(convert::dead_letter_reason_to_proto(reason)),
             });
         }
         DeliveryState::Cancelled { at } if delivery.filtering == FilteringState::Excluded => {

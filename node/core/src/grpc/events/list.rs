@@ -7,7 +7,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use pushrail_api::v1;
 use pushrail_api::v1::{ListEventsRequest, ListEventsResponse};
-use pushrail_machine::query::events::{self, CombinedOutcome, EventsEnd, find};
+use pushrail_machine::query::events::{self, CombinedOutcome, EventsEndPosition, find};
 use pushrail_machine::query::page::{Page, PageBudget};
 use pushrail_machine::store::{Direction, StoreError, StoreReader};
 use pushrail_model::event::Event;
@@ -39,7 +39,7 @@ struct EventsQuery {
 }
 
 /// Returns a page. If it would be empty and the request sets `wait`, waits for new events until `until`.
-pub(super) async fn list(
+pub(super) async fn list_or_wait_for_events(
     operations: &ApiOperations,
     request: &ListEventsRequest,
     until: Instant,
@@ -48,7 +48,7 @@ pub(super) async fn list(
     let mut freshness = parse::freshness(request.consistency.as_ref())?;
     let page_request = parse_page_request(request)?;
     let selection = parse_events_query(&tenant, request, page_request.rows)?;
-    let follower = match parse_wait(request)? {
+    let follower = match parse_long_poll_timeout(request)? {
         Duration::ZERO => None,
         _ => Some(operations.reserve_long_poll(&tenant)?),
     };
@@ -73,7 +73,11 @@ pub(super) async fn list(
         let is_at_end = page.next.is_none();
         // Computes the position after all events in this view of the state. Events that are accepted later sort after
         // this position on every node.
-        let end = || follower.is_some().then(|| state_end.cursor(queried.token.index));
+        let end = || {
+            follower
+                .is_some()
+                .then(|| state_end.cursor_for_later_events(queried.token.index))
+        };
         let next = page.next.or_else(end);
         if !page.rows.is_empty() || follower.is_none() || Instant::now() >= until {
             return Ok(ListEventsResponse {
@@ -100,7 +104,7 @@ pub(super) async fn list(
 }
 
 /// Returns how long a request may wait for new events.
-pub(super) fn parse_wait(request: &ListEventsRequest) -> Result<Duration, ApiError> {
+pub(super) fn parse_long_poll_timeout(request: &ListEventsRequest) -> Result<Duration, ApiError> {
     let Some(wait) = &request.wait else {
         return Ok(Duration::ZERO);
     };
@@ -135,7 +139,7 @@ fn parse_events_query(
             attributes: parse_attributes(request)?,
             idempotency_key: parse_idempotency_key(&request.idempotency_key)?,
             unrouted: request.unrouted || request.outcome() == v1::EventOutcome::Unrouted,
-            after: parse_after(tenant, &request.after)?,
+            after: parse_after_event_id(tenant, &request.after)?,
             since,
             until,
             query: parse_search_query(&request.query)?,
@@ -206,7 +210,7 @@ fn parse_idempotency_key(key: &str) -> Result<Option<String>, ApiError> {
     Ok((!key.is_empty()).then(|| key.to_owned()))
 }
 
-fn parse_after(tenant: &TenantId, id: &str) -> Result<Option<EventSeq>, ApiError> {
+fn parse_after_event_id(tenant: &TenantId, id: &str) -> Result<Option<EventSeq>, ApiError> {
     let after: Option<EventId> = filter::parse_optional_id("after", id)?;
     match after {
         Some(id) if id.partition != Partition::for_tenant(tenant) => Err(ApiError::invalid(
@@ -229,7 +233,7 @@ fn parse_page_request(request: &ListEventsRequest) -> Result<PageRequest, ApiErr
         consistency: None,
         ..request.clone()
     };
-    PageRequest::parse_for_message(request.page_size, &request.page_token, "events", &filter)
+    PageRequest::parse_for_list_request(request.page_size, &request.page_token, "events", &filter)
 }
 
 type ConvertedEvent = Result<v1::Event, ApiError>;
@@ -238,7 +242,7 @@ type ConvertedEvent = Result<v1::Event, ApiError>;
 struct EventsQueryResult {
     page: Page<ConvertedEvent>,
     /// The position after the tenant's last event.
-    end: EventsEnd,
+    end: EventsEndPosition,
     /// The time at which the last event that this read examined was accepted. `None` if the read examined all events.
     reached: Option<Timestamp>,
     /// The indexed searches that have matches for the search text. They are set only if the text names no field and the
@@ -274,20 +278,23 @@ fn read_events_page(
     };
     let is_slow = after.is_none() && page.next.is_some() && page.rows.len() < selection.rows;
     let indexed_queries = match &filter.query {
-        Some(SearchQuery::Text { text, .. }) if is_slow => find::indexed_queries(view, tenant_key, text)?,
+        Some(SearchQuery::Text { text, .. }) if is_slow => {
+            find::attribute_queries_for_value(view, tenant_key, text)?
+        }
         Some(_) | None => Vec::new(),
     };
     Ok(EventsQueryResult {
         page,
         indexed_queries,
-        end: EventsEnd::from_view(view, tenant_key)?,
+        end: EventsEndPosition::from_view(view, tenant_key)?,
         reached,
     })
 }
 
 fn convert_event(tenant: &TenantId, event: &Event, include_payloads: bool) -> ConvertedEvent {
     let payload = if include_payloads {
-        convert::payload_bytes(&event.new.payload).ok_or_else(|| super::unreadable_error(event.id))?
+        convert::payload_for_response(&event.new.payload)
+            .ok_or_else(|| super::unreadable_event_error(event.id))?
     } else {
         Bytes::new()
     };

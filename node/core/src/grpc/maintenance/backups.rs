@@ -9,7 +9,7 @@ use std::time::Duration;
 use pushrail_api::backup::{PIECE_BYTES, checksum};
 use pushrail_api::v1;
 use pushrail_model::time::Timestamp;
-use pushrail_raft::directory::backup::BackupSource;
+use pushrail_raft::directory::backup::BackupCheckpoint;
 use pushrail_raft::state::view::Freshness;
 use pushrail_raft::supervisor::propagate_panic;
 use tokio::sync::{Semaphore, watch};
@@ -35,7 +35,7 @@ pub(super) struct ActiveBackups {
 }
 
 struct OpenBackup {
-    source: Arc<BackupSource>,
+    source: Arc<BackupCheckpoint>,
     /// Signals each read of the backup, which resets its idle timeout. Dropping the sender ends the backup.
     reads: watch::Sender<()>,
 }
@@ -62,7 +62,9 @@ impl ActiveBackups {
             })?;
         let replica = operations.replica().clone();
         // Order: the node catches up with the leader first, so that the backup contains every acknowledged write.
-        let source = operations.query(Freshness::Linearizable, move |_| replica.backup_source());
+        let source = operations.query(Freshness::Linearizable, move |_| {
+            replica.create_backup_checkpoint()
+        });
         let source = Arc::new(source.await?.value);
         let files = source
             .files()
@@ -75,7 +77,7 @@ impl ActiveBackups {
                 "{:032x}",
                 operations.replica().status().cluster.ok_or(ApiError::NotFormed)?
             ),
-            node: operations.replica().node().0,
+            node: operations.replica().node_id().0,
             files: files.collect(),
         };
         let (reads, mut was_read) = watch::channel(());

@@ -14,7 +14,10 @@ use crate::convert;
 /// counted.
 const ROWS_MAX: usize = 1000;
 
-pub(super) fn build(view: &dyn StoreReader, now: Timestamp) -> Result<PreviewResumeResponse, StoreError> {
+pub(super) fn build_resume_preview(
+    view: &dyn StoreReader,
+    now: Timestamp,
+) -> Result<PreviewResumeResponse, StoreError> {
     let Some(restored) = query::restore_origin(view)? else {
         return Ok(PreviewResumeResponse::default());
     };
@@ -24,8 +27,12 @@ pub(super) fn build(view: &dyn StoreReader, now: Timestamp) -> Result<PreviewRes
         awaits_resume: true,
         source_cluster: format!("{:032x}", restored.source),
         data_time: convert::moment(restored.data_time),
-        dead_letters_expire: !expired_dead_letters::find_expired(view, &tenant_retentions(view)?, now)?
-            .is_empty(),
+        dead_letters_expire: !expired_dead_letters::plan_dead_letter_expiry(
+            view,
+            &tenant_retentions(view)?,
+            now,
+        )?
+        .is_empty(),
         running_jobs: u32::try_from(jobs::list_running(view, None, ROWS_MAX)?.len()).unwrap_or(u32::MAX),
         api_keys: keys.iter().map(|key| key.id.to_string()).collect(),
         ..PreviewResumeResponse::default()

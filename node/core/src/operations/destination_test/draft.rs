@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use crate::operations::ApiOperations;
 use crate::operations::destination_test::{
-    DestinationTestResult, TestEvent, TestSender, classify_reply, test_payload, too_many_tests_error,
+    DestinationTestResult, TestEvent, TestInitiator, classify_reply, test_payload, too_many_tests_error,
 };
 use crate::operations::error::ApiError;
 use crate::operations::settings::CALL_TIMEOUT;
@@ -27,10 +27,10 @@ const DEFAULT_DESTINATION_ID: &str = "unsaved";
 
 impl ApiOperations {
     /// Sends a test event with the settings and the credential of the request.
-    pub(crate) async fn test_draft(
+    pub(crate) async fn test_unsaved_destination(
         &self,
         mut request: TestDraftRequest,
-        sender: TestSender,
+        sender: TestInitiator,
     ) -> Result<DestinationTestResult, ApiError> {
         let mut validator = FieldValidator::default();
         let or_default =
@@ -51,15 +51,17 @@ impl ApiOperations {
             &mut validator,
         );
         if registry::find_adapter(&spec.kind).is_some() {
-            validator.collect_adapter_errors(registry::open(&spec, self.net()).map(|_| ()));
+            validator.collect_adapter_errors(
+                registry::open_destination_client(&spec, self.outbound_network()).map(|_| ()),
+            );
         }
-        let ((tenant, id), event_type) = validator.finish(tenant.zip(id).zip(event_type))?;
-        self.check_fields_format(&spec)?;
-        self.ensure_subject(&tenant, &spec, Instant::now() + CALL_TIMEOUT)
+        let ((tenant, id), event_type) = validator.into_result(tenant.zip(id).zip(event_type))?;
+        self.check_format_supports_fields(&spec)?;
+        self.ensure_subject_if_keyless(&tenant, &spec, Instant::now() + CALL_TIMEOUT)
             .await?;
 
         let _slot = self
-            .tester()
+            .destination_test_limiter()
             .permits
             .try_acquire(tenant.as_str(), 1)
             .ok_or_else(too_many_tests_error)?;
@@ -70,7 +72,7 @@ impl ApiOperations {
             .await?;
         let number = found.value;
         let token = found.token;
-        if self.replica().is_awaiting_resume() {
+        if self.replica().is_paused_after_restore() {
             return Err(ApiError::Restored);
         }
         let named = (!request.event_type.is_empty()).then_some(&event_type);
@@ -79,7 +81,7 @@ impl ApiOperations {
         } else {
             None
         };
-        let now = self.replica().lease().wall_now();
+        let now = self.replica().lease().wall_time_now();
         let event_id = format!("{TEST_ID_PREFIX}{:032x}", rand::random::<u128>());
         let event = TestEvent {
             id: &event_id,

@@ -46,7 +46,7 @@ pub(super) struct ImportedTypes {
 
 /// Returns the event types of a document, or the reason why the document as a whole cannot be imported.
 pub(super) fn read_event_types(document: Vec<u8>) -> Result<ImportedTypes, String> {
-    let text = text::decode(document).map_err(|error| error.to_string())?;
+    let text = text::decode_utf8_or_utf16(document).map_err(|error| error.to_string())?;
     let root = parse_json_or_yaml(&text)?;
     if root.is_null() {
         return Err("is empty".to_owned());
@@ -59,20 +59,20 @@ pub(super) fn read_event_types(document: Vec<u8>) -> Result<ImportedTypes, Strin
             .enumerate()
             .filter(|(_, entry)| entry["registered"] != false);
         let count = registered.clone().count();
-        return collect_entries(
+        return collect_imported_types(
             count,
             registered.map(|(index, entry)| parse_list_entry(index, entry)),
         );
     }
     let webhooks = openapi::find_webhooks(&root).map_err(|reason| with_likely_cause(reason, &text))?;
     let mut reader = openapi::WebhookReader::new(&root);
-    collect_entries(
+    collect_imported_types(
         webhooks.len(),
         webhooks.iter().map(|(key, item)| reader.read_webhook(key, item)),
     )
 }
 
-fn collect_entries(
+fn collect_imported_types(
     count: usize,
     entries: impl Iterator<Item = (String, Result<EventTypeDefinition, String>)>,
 ) -> Result<ImportedTypes, String> {
@@ -91,9 +91,10 @@ fn collect_entries(
                 bytes += definition.schema.len() + definition.example.len();
                 found.valid.insert(event_type, definition);
             }
-            Err(reason) => found
-                .skipped
-                .push((truncate_quote(&name), truncate_quote(&reason))),
+            Err(reason) => found.skipped.push((
+                truncate_for_error_message(&name),
+                truncate_for_error_message(&reason),
+            )),
         }
         if bytes > CONTENT_BYTES_MAX {
             let limit = CONTENT_BYTES_MAX >> 20;
@@ -105,7 +106,7 @@ fn collect_entries(
     Ok(found)
 }
 
-fn truncate_quote(text: &str) -> String {
+fn truncate_for_error_message(text: &str) -> String {
     text.chars().take(QUOTED_CHARS_MAX).collect()
 }
 
@@ -190,7 +191,7 @@ fn parse_yaml(text: &str) -> Result<Value, String> {
              50000 aliases",
             IMPORT_BYTES_MAX >> 20
         ),
-        None => with_likely_cause(truncate_quote(&format!("cannot be read as YAML: {error}")), text),
+        None => with_likely_cause(truncate_for_error_message(&format!("cannot be read as YAML: {error}")), text),
     })
 }
 

@@ -46,7 +46,7 @@ impl ApiOperations {
         let entries = entries.map_err(|reason| ApiError::invalid("document", reason))?;
 
         let read = self.query(Freshness::Linearizable, |view| {
-            Ok((query::format(view)?, event_types::list_all(view)?))
+            Ok((query::data_format(view)?, event_types::list_all(view)?))
         });
         let read = read.await?;
         let (current_format, catalogue) = read.value;
@@ -112,7 +112,7 @@ impl ApiOperations {
             let deadline = deadline.min(Instant::now() + CALL_TIMEOUT);
             let mut group = Vec::new();
             for command in commands.by_ref().take(COMMANDS_IN_FLIGHT) {
-                group.push(self.change_catalogue(command, deadline));
+                group.push(self.propose_catalogue_change(command, deadline));
             }
             let tokens = try_join_all(group).await.map_err(|error| {
                 if let ApiError::NotAccepted { reason } | ApiError::Unknown { reason } = &error {

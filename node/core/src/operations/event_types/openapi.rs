@@ -51,11 +51,14 @@ impl<'a> WebhookReader<'a> {
             Ok(item) => item,
             Err(reason) => return (key.to_owned(), Err(reason)),
         };
-        let Some(operation) = METHODS.iter().find_map(|method| find_member(&item, method)) else {
+        let Some(operation) = METHODS
+            .iter()
+            .find_map(|method| find_field_in_ref_chain(&item, method))
+        else {
             return (key.to_owned(), Err("has no operation, such as `post`".to_owned()));
         };
         let id = operation["operationId"].as_str();
-        if let Err(reason) = self.references.charge_bytes(id.map_or(0, str::len)) {
+        if let Err(reason) = self.references.charge_bytes_to_work_limit(id.map_or(0, str::len)) {
             return (key.to_owned(), Err(reason));
         }
         let mut names = [Some(key.trim_start_matches('/')), id].into_iter().flatten();
@@ -75,12 +78,13 @@ impl<'a> WebhookReader<'a> {
         // Many webhooks can refer to the same objects, so everything that is read from those objects counts against the
         // import's work limit.
         for object in [operation].iter().chain(item).chain(&body) {
-            self.references.charge_value(&object["summary"])?;
-            self.references.charge_value(&object["description"])?;
+            self.references.charge_value_to_work_limit(&object["summary"])?;
+            self.references
+                .charge_value_to_work_limit(&object["description"])?;
         }
-        let content = find_member(&body, "content").and_then(Value::as_object);
+        let content = find_field_in_ref_chain(&body, "content").and_then(Value::as_object);
         for media_type in content.into_iter().flat_map(Map::keys) {
-            self.references.charge_bytes(media_type.len())?;
+            self.references.charge_bytes_to_work_limit(media_type.len())?;
         }
         let media = content.and_then(select_json_media_type).unwrap_or(&Value::Null);
         let schema = self.references.bundle_schema(&media["schema"])?;
@@ -122,7 +126,7 @@ impl<'a> WebhookReader<'a> {
                 let preferred = [name, "default"].into_iter().filter_map(|name| named.get(name));
                 for example in preferred.chain(named.values()) {
                     // The work limit still ends the search, although the next line ignores errors.
-                    self.references.charge_bytes(0)?;
+                    self.references.charge_bytes_to_work_limit(0)?;
                     let example = self.references.resolve(example).unwrap_or(&Value::Null);
                     found = example.get("value").or(example.get("dataValue"));
                     if found.is_some() {
@@ -134,7 +138,7 @@ impl<'a> WebhookReader<'a> {
                 // OpenAPI treats an example as literal data, but many documents put a reference there, so try to
                 // resolve it.
                 let found = self.references.resolve(found).unwrap_or(found);
-                return self.references.charge_value(found).map(|()| found);
+                return self.references.charge_value_to_work_limit(found).map(|()| found);
             }
         }
         Ok(&Value::Null)
@@ -143,7 +147,7 @@ impl<'a> WebhookReader<'a> {
 
 /// Returns a member of the first object that has it in a chain of references. A member next to `$ref` thus overrides
 /// that of the reference's target.
-fn find_member<'a>(chain: &[&'a Value], name: &str) -> Option<&'a Value> {
+fn find_field_in_ref_chain<'a>(chain: &[&'a Value], name: &str) -> Option<&'a Value> {
     chain.iter().copied().find_map(|object| object.get(name))
 }
 
@@ -173,7 +177,7 @@ fn select_json_media_type(content: &Map<String, Value>) -> Option<&Value> {
 fn build_description(event_type: &str, chain: &[&Value]) -> Option<String> {
     let texts = ["summary", "description"]
         .into_iter()
-        .filter_map(|name| find_member(chain, name)?.as_str());
+        .filter_map(|name| find_field_in_ref_chain(chain, name)?.as_str());
     let texts = texts
         .map(str::trim)
         .filter(|text| !text.is_empty() && *text != event_type);

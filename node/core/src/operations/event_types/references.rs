@@ -97,7 +97,7 @@ impl<'a> RefResolver<'a> {
 
     /// Returns `value`, followed by each value that its chain of references leads to.
     pub(super) fn resolve_chain(&mut self, mut value: &'a Value) -> Result<Vec<&'a Value>, String> {
-        self.charge_bytes(0)?;
+        self.charge_bytes_to_work_limit(0)?;
         let mut chain = vec![value];
         while let Some(reference) = value["$ref"].as_str() {
             if chain.len() > CHAIN_MAX {
@@ -146,21 +146,21 @@ impl<'a> RefResolver<'a> {
     }
 
     /// Counts a value that is about to be copied against the work limit of the import.
-    pub(super) fn charge_value(&mut self, value: &Value) -> Result<(), String> {
-        self.charge_bytes(value.as_str().map_or(0, str::len))?;
+    pub(super) fn charge_value_to_work_limit(&mut self, value: &Value) -> Result<(), String> {
+        self.charge_bytes_to_work_limit(value.as_str().map_or(0, str::len))?;
         for (key, member) in value.as_object().into_iter().flatten() {
-            self.charge_bytes(key.len())?;
-            self.charge_value(member)?;
+            self.charge_bytes_to_work_limit(key.len())?;
+            self.charge_value_to_work_limit(member)?;
         }
         value
             .as_array()
             .into_iter()
             .flatten()
-            .try_for_each(|item| self.charge_value(item))
+            .try_for_each(|item| self.charge_value_to_work_limit(item))
     }
 
     /// Counts one value with `bytes` of text against the work limit of the import.
-    pub(super) fn charge_bytes(&mut self, bytes: usize) -> Result<(), String> {
+    pub(super) fn charge_bytes_to_work_limit(&mut self, bytes: usize) -> Result<(), String> {
         self.work_bytes += VALUE_WORK_BYTES + bytes;
         if self.work_bytes > WORK_BYTES_MAX {
             let limit = WORK_BYTES_MAX >> 20;
@@ -172,7 +172,7 @@ impl<'a> RefResolver<'a> {
     }
 
     fn find_target(&mut self, reference: &str) -> Result<&'a Value, String> {
-        self.charge_bytes(reference.len())?;
+        self.charge_bytes_to_work_limit(reference.len())?;
         let (id, fragment) = reference.split_once('#').unwrap_or((reference, ""));
         let resources = match self.resources.get(id) {
             // Many documents refer to `#/components` from inside a schema with an `$id`, so try the document too.
@@ -208,24 +208,24 @@ impl<'a> RefResolver<'a> {
         definitions: &mut BundledDefinitions<'a>,
     ) -> Result<Value, String> {
         if let Some(items) = schema.as_array() {
-            self.charge_bytes(0)?;
+            self.charge_bytes_to_work_limit(0)?;
             return items
                 .iter()
                 .map(|item| self.copy_schema(item, definitions))
                 .collect();
         }
         let Some(members) = schema.as_object() else {
-            return self.charge_value(schema).map(|()| schema.clone());
+            return self.charge_value_to_work_limit(schema).map(|()| schema.clone());
         };
-        self.charge_bytes(0)?;
+        self.charge_bytes_to_work_limit(0)?;
         let mut copy = Map::new();
         for (keyword, value) in members {
-            self.charge_bytes(keyword.len())?;
+            self.charge_bytes_to_work_limit(keyword.len())?;
             let word = keyword.as_str();
             let value = if DROPPED_KEYWORDS.contains(&word) {
                 continue;
             } else if DATA_KEYWORDS.contains(&word) || word.starts_with("x-") {
-                self.charge_value(value).map(|()| value.clone())?
+                self.charge_value_to_work_limit(value).map(|()| value.clone())?
             } else if let ("$ref", Some(reference)) = (word, value.as_str()) {
                 definitions.rewrite_ref(reference, self.find_target(reference)?)
             } else if let ("$dynamicRef", Some(reference)) = (word, value.as_str()) {
@@ -258,7 +258,7 @@ impl<'a> RefResolver<'a> {
     ) -> Result<Value, String> {
         let mut copy = Map::new();
         for (name, value) in named {
-            self.charge_bytes(name.len())?;
+            self.charge_bytes_to_work_limit(name.len())?;
             let value = match value.as_str().filter(|text| text.starts_with("#/")) {
                 Some(reference) => definitions.rewrite_ref(reference, self.find_target(reference)?),
                 None => self.copy_schema(value, definitions)?,

@@ -13,7 +13,7 @@ use crate::operations::settings::validator::validate_string_map;
 const TIMESTAMP_MAX: Timestamp = Timestamp(253_402_300_799_999_999);
 
 /// Validates and returns an event's optional fields. `now` is the time on the replicated state's clock.
-pub(super) fn validate_details(
+pub(super) fn validate_optional_fields(
     event: &NewEvent,
     now: Timestamp,
     errors: &mut Vec<FieldError>,
@@ -72,7 +72,7 @@ mod tests {
 
     fn invalid_fields(event: &NewEvent) -> Vec<String> {
         let mut errors = Vec::new();
-        validate_details(event, NOW, &mut errors);
+        validate_optional_fields(event, NOW, &mut errors);
         errors.into_iter().map(|errors| errors.field).collect()
     }
 

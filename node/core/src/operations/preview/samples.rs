@@ -38,7 +38,7 @@ pub(super) async fn from_request(
             attributes: sample.attributes,
             ..NewEvent::default()
         };
-        let now = operations.replica().lease().state_now();
+        let now = operations.replica().lease().state_time_now();
         let prepared = prepare_event(sample, operations.inner.limits.payload_bytes_max, 0, now)
             .map_err(ApiError::Invalid)?;
         return Ok(filters::to_script_event(&prepared, now));

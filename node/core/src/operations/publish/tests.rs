@@ -342,7 +342,7 @@ async fn rejects_events_before_cluster_init() {
 
     assert_eq!(results, [Err(ApiError::NotFormed), Err(ApiError::NotFormed)]);
     assert!(
-        query::cluster(&cluster.view() as &dyn StoreReader)
+        query::cluster_identity(&cluster.view() as &dyn StoreReader)
             .unwrap()
             .is_none()
     );

@@ -40,7 +40,7 @@ impl ApiOperations {
             validator.parse_or_derive_id("api_key", &request.api_key, &["api key", &random]);
         let role = convert::role_from_proto(request.role());
         if role.is_none() {
-            validator.reject(
+            validator.add_error(
                 "role",
                 "must be admin, operator, backend, tenant, publisher, reader, metrics or backup",
             );
@@ -49,11 +49,11 @@ impl ApiOperations {
         let description = validator.check_description(&request.description);
         let ttl = validator.parse_duration("ttl", request.ttl.as_ref());
         if ttl.is_some_and(|ttl| ttl.0 == 0) {
-            validator.reject("ttl", "must be greater than zero");
+            validator.add_error("ttl", "must be greater than zero");
         }
-        let (id, role) = validator.finish(id.zip(role))?;
+        let (id, role) = validator.into_result(id.zip(role))?;
         let secret = ApiKeySecret::generate(&id);
-        let now = self.replica().lease().state_now();
+        let now = self.replica().lease().state_time_now();
         let key = ApiKey {
             id: id.clone(),
             secret_hash: secret.hash(),
@@ -178,7 +178,7 @@ fn validate_scope(
             return validator.parse_id("tenant", tenant);
         }
     };
-    validator.reject(field, reason);
+    validator.add_error(field, reason);
     None
 }
 

@@ -5,7 +5,7 @@
 //! with that entry. No attempt or test therefore combines the old secret with the new address.
 
 use pushrail_adapters::registry;
-use pushrail_adapters::secret_exposure::SecretExposure;
+use pushrail_adapters::secret_exposure::SecretExposingChange;
 use pushrail_adapters::settings::Credential;
 use pushrail_adapters::spec::DestinationFamily;
 use pushrail_api::v1::UpdateDestinationRequest;
@@ -24,12 +24,12 @@ use crate::operations::settings::validator::FieldValidator;
 
 /// Marks a call as coming from the console or the portal. It is a request extension, so no external caller can set it.
 #[derive(Clone)]
-pub(crate) struct ConsoleCall {
+pub(crate) struct ConsoleCallMarker {
     /// The credential fields that were entered along with an update of a destination, as a JSON object.
     pub(crate) credential: String,
 }
 
-impl ConsoleCall {
+impl ConsoleCallMarker {
     /// Moves a user name and password, if the new URL contains them, into the credential that was entered with the
     /// update.
     pub(super) fn extract_url_credentials(
@@ -45,7 +45,7 @@ impl ConsoleCall {
         let mut validator = FieldValidator::default();
         validator.check_length("credential", &self.credential, limits::CREDENTIAL_BYTES_MAX);
         validator.collect_adapter_errors(registry::check_url_has_no_password(kind, request.settings()));
-        validator.finish(Some(()))
+        validator.into_result(Some(()))
     }
 }
 
@@ -64,7 +64,7 @@ impl ApiOperations {
         tenant: &TenantId,
         current: &Destination,
         request: &UpdateDestinationRequest,
-        console: &ConsoleCall,
+        console: &ConsoleCallMarker,
     ) -> Result<(DestinationSpec, Option<ReplacementCredential>), ApiError> {
         let entered = parse_credential(console.credential.as_bytes())?;
         let stored = || parse_credential(&self.open_credential(tenant, current)?);
@@ -79,7 +79,7 @@ impl ApiOperations {
         if !entered.is_empty() {
             self.check_settings(tenant, &candidate, &spec)?;
         }
-        let redirect = SecretExposure::from_change(&current.spec, &spec);
+        let redirect = SecretExposingChange::from_change(&current.spec, &spec);
         if let Some(redirect) = &redirect {
             check_secrets_reentered(redirect, &stored()?, &entered)?;
         }
@@ -144,7 +144,7 @@ impl ApiOperations {
 }
 
 fn check_secrets_reentered(
-    redirect: &SecretExposure,
+    redirect: &SecretExposingChange,
     stored: &Credential,
     entered: &Credential,
 ) -> Result<(), ApiError> {
@@ -154,10 +154,10 @@ fn check_secrets_reentered(
             let causes = redirect.causes.join(" and ");
             let reason =
                 format!("changing {causes} affects where or how this secret is sent. Enter it again");
-            validator.reject(&format!("credential.{name}"), reason);
+            validator.add_error(&format!("credential.{name}"), reason);
         }
     }
-    validator.finish(Some(()))
+    validator.into_result(Some(()))
 }
 
 fn parse_credential(credential: &[u8]) -> Result<Credential, ApiError> {

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use crate::convert;
 use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, read_back_error};
-use crate::operations::settings::lookup::ObjectChange;
+use crate::operations::settings::lookup::ObjectChangeRequest;
 use crate::operations::settings::validator::FieldValidator;
 
 /// The credential in a request, with the request id.
@@ -35,8 +35,11 @@ impl ApiOperations {
         tenant: &TenantId,
         destination: &Destination,
     ) -> Result<(DestinationSpec, Vec<Bytes>), ApiError> {
-        let now = self.replica().lease().state_now();
-        let unlocked = self.inner.keyring.decrypt_spec(tenant, destination, now);
+        let now = self.replica().lease().state_time_now();
+        let unlocked = self
+            .inner
+            .keyring
+            .decrypt_destination_spec(tenant, destination, now);
         unlocked.map_err(|locked| ApiError::Locked {
             reason: locked.to_string(),
         })
@@ -44,9 +47,13 @@ impl ApiOperations {
 
     /// Returns the reason why this node cannot decrypt the destination's credentials, or `None` if it can decrypt them.
     pub(crate) fn decryption_error(&self, tenant: &TenantId, destination: &Destination) -> Option<String> {
-        let now = self.replica().lease().state_now();
-        let locked = self.inner.keyring.decrypt_spec(tenant, destination, now).err()?;
-        Some(format!("on node {}, {locked}", self.replica().node()))
+        let now = self.replica().lease().state_time_now();
+        let locked = self
+            .inner
+            .keyring
+            .decrypt_destination_spec(tenant, destination, now)
+            .err()?;
+        Some(format!("on node {}, {locked}", self.replica().node_id()))
     }
 
     /// Checks new settings together with the current credential.
@@ -61,22 +68,23 @@ impl ApiOperations {
             ..patched.clone()
         };
         let mut validator = FieldValidator::default();
-        validator.collect_adapter_errors(registry::open(&spec, &self.inner.net).map(|_| ()));
-        validator.finish(Some(()))?;
-        self.check_fields_format(&spec)?;
-        self.check_issuer(&spec)
+        validator
+            .collect_adapter_errors(registry::open_destination_client(&spec, &self.inner.net).map(|_| ()));
+        validator.into_result(Some(()))?;
+        self.check_format_supports_fields(&spec)?;
+        self.require_issuer_if_keyless(&spec)
     }
 
     /// Checks that the cluster's data format supports these settings and this decrypted credential, so that every node
     /// can use them.
-    pub(crate) fn check_fields_format(&self, spec: &DestinationSpec) -> Result<(), ApiError> {
-        registry::format_3_field(spec).map_or(Ok(()), |field| self.require_format_v3(field))
+    pub(crate) fn check_format_supports_fields(&self, spec: &DestinationSpec) -> Result<(), ApiError> {
+        registry::field_requiring_format_3(spec).map_or(Ok(()), |field| self.require_format_v3(field))
     }
 
     /// Checks that the cluster has reached data format 3. `field` is the request field whose value requires that
     /// format.
     pub(super) fn require_format_v3(&self, field: &'static str) -> Result<(), ApiError> {
-        match query::format(&self.replica().view())? {
+        match query::data_format(&self.replica().view())? {
             current if current < FORMAT_V3 => Err(ApiError::FieldNeedsFormat {
                 field,
                 needed: FORMAT_V3,
@@ -94,7 +102,7 @@ impl ApiOperations {
         stored: Option<Timestamp>,
     ) -> Result<Option<Timestamp>, ApiError> {
         match client_certificate::expiry_time(credential) {
-            Some(expires) if Some(expires) != stored && expires < self.replica().lease().wall_now() => {
+            Some(expires) if Some(expires) != stored && expires < self.replica().lease().wall_time_now() => {
                 let time = convert::rfc3339(expires);
                 let reason = format!("the certificate or one in its chain expired at {time}");
                 Err(ApiError::invalid("credential.client_certificate", reason))
@@ -111,7 +119,7 @@ impl ApiOperations {
     ///
     /// Fails if the request id was already used with a different credential. The state machine cannot detect such
     /// reuse, because it stores no hash of credentials.
-    pub(super) fn visible_credential(
+    pub(super) fn credential_fields_to_return(
         &self,
         proposed: &AppliedProposal,
         tenant: &TenantId,
@@ -133,7 +141,7 @@ impl ApiOperations {
         let visible =
             registry::credential_visible_to_caller(&destination.spec.kind, supplied.credential, &stored);
         let visible = validator.collect_adapter_errors(visible);
-        let visible = validator.finish(visible)?;
+        let visible = validator.into_result(visible)?;
         let same = visible.filter(|visible| !supplied.complete || *visible == stored);
         same.map(client_certificate::remove_from_credential)
             .ok_or_else(|| ApiError::AlreadyExists {
@@ -145,10 +153,10 @@ impl ApiOperations {
     /// Returns the error for a change that this node cannot perform. If an earlier copy of the request was already
     /// applied, the error says so. `supplied` is the request's credential, and `content` is the hash of the rest of the
     /// request.
-    pub(super) async fn error_unless_applied(
+    pub(super) async fn error_or_already_applied(
         &self,
         error: ApiError,
-        change: &ObjectChange,
+        change: &ObjectChangeRequest,
         content: u128,
         supplied: &[u8],
         deadline: Instant,
@@ -194,7 +202,7 @@ impl ApiOperations {
         let opened = self
             .inner
             .keyring
-            .open(tenant, &destination.id, &destination.spec.credential);
+            .unseal(tenant, &destination.id, &destination.spec.credential);
         opened.map_err(|locked| ApiError::Locked {
             reason: locked.to_string(),
         })

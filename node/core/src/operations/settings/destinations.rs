@@ -9,7 +9,7 @@ use pushrail_machine::command::{
     Command, DesiredState, PutDestination, RemoveDestination, SetDestinationState, UpdateDestination,
 };
 use pushrail_machine::query::config;
-use pushrail_machine::query::requests::{RequestOperation, creation_hash};
+use pushrail_machine::query::requests::{RequestOperation, create_destination_request_hash};
 use pushrail_machine::store::StoreReader;
 use pushrail_model::change::Actor;
 use pushrail_model::destination::{Destination, DestinationSpec};
@@ -26,10 +26,10 @@ use tokio::time::Instant;
 use crate::convert;
 use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
-use crate::operations::settings::console_update::ConsoleCall;
+use crate::operations::settings::console_update::ConsoleCallMarker;
 use crate::operations::settings::credentials::SuppliedCredential;
 use crate::operations::settings::destination_fields::DestinationFields;
-use crate::operations::settings::lookup::{ObjectChange, ObjectRef};
+use crate::operations::settings::lookup::{ObjectChangeRequest, ObjectRef};
 use crate::operations::settings::validator::FieldValidator;
 use crate::operations::settings::{DeleteRequest, map_read_back_error, routes};
 
@@ -69,11 +69,13 @@ impl ApiOperations {
         let plain = DestinationFields::from(&request).apply_to(plain, &mut validator);
         // Skip this check for an unknown destination type, which was already reported above.
         if registry::find_adapter(&plain.kind).is_some() {
-            validator.collect_adapter_errors(registry::open(&plain, &self.inner.net).map(|_| ()));
+            validator.collect_adapter_errors(
+                registry::open_destination_client(&plain, &self.inner.net).map(|_| ()),
+            );
         }
-        let (tenant, id) = validator.finish(tenant.zip(id))?;
-        self.check_fields_format(&plain)?;
-        self.ensure_subject(&tenant, &plain, deadline).await?;
+        let (tenant, id) = validator.into_result(tenant.zip(id))?;
+        self.check_format_supports_fields(&plain)?;
+        self.ensure_subject_if_keyless(&tenant, &plain, deadline).await?;
         let certificate_expires = self.certificate_expiry(&plain.credential, None)?;
         self.check_script(&tenant, ScriptKind::Transform, &request.transform)
             .await?;
@@ -87,7 +89,7 @@ impl ApiOperations {
         let credential = match self.seal_credential(&tenant, &id, &plain.credential) {
             Ok(credential) => credential,
             Err(error) => {
-                let content = creation_hash(&PutDestination {
+                let content = create_destination_request_hash(&PutDestination {
                     tenant: tenant.clone(),
                     id: id.clone(),
                     spec: plain,
@@ -95,14 +97,20 @@ impl ApiOperations {
                     request_id: String::new(),
                     actor: None,
                 });
-                let change = ObjectChange {
+                let change = ObjectChangeRequest {
                     tenant,
                     object: ObjectRef::Destination(id),
                     act: RequestOperation::Create,
                     request_id,
                 };
                 return Err(self
-                    .error_unless_applied(error, &change, content, request.credential.as_bytes(), deadline)
+                    .error_or_already_applied(
+                        error,
+                        &change,
+                        content,
+                        request.credential.as_bytes(),
+                        deadline,
+                    )
                     .await);
             }
         };
@@ -128,7 +136,7 @@ impl ApiOperations {
             complete: true,
         };
         let created = DestinationWithCredential {
-            credential: self.visible_credential(&proposed, &tenant, &created, &supplied)?,
+            credential: self.credential_fields_to_return(&proposed, &tenant, &created, &supplied)?,
             destination: created,
             token: proposed.token,
         };
@@ -139,7 +147,7 @@ impl ApiOperations {
     pub(crate) async fn update_destination(
         &self,
         mut request: UpdateDestinationRequest,
-        mut console: Option<ConsoleCall>,
+        mut console: Option<ConsoleCallMarker>,
         actor: Actor,
         deadline: Instant,
     ) -> Result<(Destination, ConsistencyToken), ApiError> {
@@ -149,13 +157,13 @@ impl ApiOperations {
         let id: Option<DestinationId> = validator.parse_id("destination", &request.destination);
         validator.require_version(request.version);
         if request.settings.is_none() && DestinationFields::from(&request) == DestinationFields::default() {
-            validator.reject("settings", "nothing to update: specify at least one field");
+            validator.add_error("settings", "nothing to update: specify at least one field");
         }
-        let (tenant, id) = validator.finish(tenant.zip(id))?;
+        let (tenant, id) = validator.into_result(tenant.zip(id))?;
         self.check_script(&tenant, ScriptKind::Transform, request.transform())
             .await?;
 
-        let change = ObjectChange {
+        let change = ObjectChangeRequest {
             tenant: tenant.clone(),
             object: ObjectRef::Destination(id.clone()),
             act: RequestOperation::Update,
@@ -179,7 +187,7 @@ impl ApiOperations {
             Err(_) if self.find_earlier_request(&change, deadline).await?.is_some() => (current.spec, None),
             Err(error) => return Err(error),
         };
-        let content_hash = convert::content_hash(&UpdateDestinationRequest {
+        let content_hash = convert::request_content_hash(&UpdateDestinationRequest {
             version: 0,
             request_id: String::new(),
             settings: request.settings.as_deref().map(canonical_settings_json),
@@ -245,7 +253,7 @@ impl ApiOperations {
                 spec.settings = stored.into();
             }
         }
-        validator.finish(Some(spec))
+        validator.into_result(Some(spec))
     }
 
     /// Pauses or resumes a destination. When pausing, it returns once every node that may deliver has applied the
@@ -263,7 +271,7 @@ impl ApiOperations {
         let request_id = validator.request_id_or_new(request_id);
         let tenant: Option<TenantId> = validator.parse_id("tenant", tenant);
         let id: Option<DestinationId> = validator.parse_id("destination", destination);
-        let (tenant, id) = validator.finish(tenant.zip(id))?;
+        let (tenant, id) = validator.into_result(tenant.zip(id))?;
         let command = Command::SetDestinationState(SetDestinationState {
             tenant: tenant.clone(),
             destination: id.clone(),
@@ -291,7 +299,7 @@ impl ApiOperations {
         let request_id = validator.request_id_or_new(removal.request_id);
         let tenant: Option<TenantId> = validator.parse_id("tenant", &removal.tenant);
         let id: Option<DestinationId> = validator.parse_id("destination", &removal.object);
-        let (tenant, id) = validator.finish(tenant.zip(id))?;
+        let (tenant, id) = validator.into_result(tenant.zip(id))?;
         let command = Command::RemoveDestination(RemoveDestination {
             tenant,
             id,
@@ -318,13 +326,13 @@ impl ApiOperations {
 
     pub(super) async fn current_destination(
         &self,
-        change: &ObjectChange,
+        change: &ObjectChangeRequest,
         id: &DestinationId,
         deadline: Instant,
     ) -> Result<Destination, ApiError> {
         let id = id.clone();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| config::destination(view, tenant, &id);
-        self.read_current(change, deadline, query).await
+        self.read_current_object(change, deadline, query).await
     }
 
     /// Reads a destination after a change.
@@ -376,7 +384,10 @@ pub(crate) fn spec_from_request(
     validator.collect_adapter_errors(registry::check_url_has_no_password(kind, &settings));
     DestinationSpec {
         credential: validator
-            .collect_adapter_errors(registry::fill_credential(kind, credential.as_bytes()))
+            .collect_adapter_errors(registry::add_generated_credential_fields(
+                kind,
+                credential.as_bytes(),
+            ))
             .unwrap_or_default(),
         kind: kind.to_owned(),
         settings: Bytes::from(settings),

@@ -21,7 +21,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::issuer::key_selection_time;
 use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, read_back_error};
-use crate::operations::query::check_format;
+use crate::operations::query::check_format_supports_command;
 use crate::operations::settings::validator::FieldValidator;
 use crate::{convert, keyring};
 
@@ -36,7 +36,7 @@ impl KeyGenerator {
     async fn generate(&self) -> Result<GeneratedKey, String> {
         let mut running = self.running.lock().await;
         let generated = running
-            .get_or_insert_with(|| tokio::task::spawn_blocking(signing::generate))
+            .get_or_insert_with(|| tokio::task::spawn_blocking(signing::generate_key))
             .await;
         *running = None;
         generated.map_err(|error| error.to_string())?
@@ -53,8 +53,8 @@ impl ApiOperations {
     ) -> Result<(v1::IssuerSettings, ConsistencyToken), ApiError> {
         let mut validator = FieldValidator::default();
         let request_id = validator.request_id_or_new(request.request_id);
-        let url = public_url::parse(&request.url).map_err(|reason| validator.reject("url", reason));
-        let url = validator.finish(url.ok())?;
+        let url = public_url::parse(&request.url).map_err(|reason| validator.add_error("url", reason));
+        let url = validator.into_result(url.ok())?;
         let mut command = SetIssuer {
             url,
             key: None,
@@ -62,7 +62,7 @@ impl ApiOperations {
             actor: Some(actor),
         };
         if !self.current_issuer(deadline).await?.is_enabled() {
-            check_format(&Command::SetIssuer(command.clone()), &self.replica().view())?;
+            check_format_supports_command(&Command::SetIssuer(command.clone()), &self.replica().view())?;
             if !self.keyring().can_seal() {
                 let reason = "the issuer requires the cluster to have an encryption key: set credentials.keys_file on \
                            every node";
@@ -84,13 +84,13 @@ impl ApiOperations {
         let request_id = validator.request_id_or_new(request.request_id);
         let overlap = validator.parse_duration("overlap", request.overlap.as_ref());
         if request.revoke && overlap.is_some() {
-            validator.reject("overlap", "cannot be combined with `revoke`");
+            validator.add_error("overlap", "cannot be combined with `revoke`");
         }
         let overlap = overlap.unwrap_or(OVERLAP_DEFAULT);
         if overlap > OVERLAP_MAX {
-            validator.reject("overlap", format!("must be at most 7 days, got {overlap}"));
+            validator.add_error("overlap", format!("must be at most 7 days, got {overlap}"));
         }
-        validator.finish(Some(()))?;
+        validator.into_result(Some(()))?;
         if !self.current_issuer(deadline).await?.is_enabled() {
             return Err(ApiError::IssuerOff);
         }
@@ -118,7 +118,7 @@ impl ApiOperations {
             actor: Some(actor),
             ..SetIssuer::default()
         };
-        validator.finish(Some(()))?;
+        validator.into_result(Some(()))?;
         self.change_issuer(Command::SetIssuer(command), deadline).await
     }
 

@@ -24,15 +24,15 @@ pub(super) enum ObjectRef {
 
 /// The request for a change.
 #[derive(Clone, Debug)]
-pub(super) struct ObjectChange {
+pub(super) struct ObjectChangeRequest {
     pub(super) tenant: TenantId,
     pub(super) object: ObjectRef,
     pub(super) act: RequestOperation,
     pub(super) request_id: String,
 }
 
-impl ObjectChange {
-    fn request_key(&self) -> RequestIdentity<'_> {
+impl ObjectChangeRequest {
+    fn request_identity(&self) -> RequestIdentity<'_> {
         RequestIdentity {
             tenant: &self.tenant,
             object: match &self.object {
@@ -78,26 +78,26 @@ impl ApiOperations {
     /// Returns the state's record of an earlier request with the same request id, if there is one.
     pub(super) async fn find_earlier_request(
         &self,
-        change: &ObjectChange,
+        change: &ObjectChangeRequest,
         deadline: Instant,
     ) -> Result<Option<AppliedRequest>, ApiError> {
         let change = change.clone();
-        let find = move |view: &dyn StoreReader| requests::find_applied(view, &change.request_key());
+        let find = move |view: &dyn StoreReader| requests::find_applied(view, &change.request_identity());
         let found = self.query_until(Freshness::Linearizable, deadline, find).await?;
         Ok(found.value)
     }
 
     /// Reads the current object.
-    pub(super) async fn read_current<T: Send + 'static>(
+    pub(super) async fn read_current_object<T: Send + 'static>(
         &self,
-        change: &ObjectChange,
+        change: &ObjectChangeRequest,
         deadline: Instant,
         query: impl Fn(&dyn StoreReader, &Tenant) -> Result<Option<T>, StoreError> + Send + 'static,
     ) -> Result<T, ApiError> {
         let find = {
             let change = change.clone();
             move |view: &dyn StoreReader| {
-                let remembered = requests::find_applied(view, &change.request_key())?;
+                let remembered = requests::find_applied(view, &change.request_identity())?;
                 if remembered.is_some_and(|request| !request.object_exists) {
                     return Ok(LookupResult::Removed);
                 }

@@ -25,7 +25,7 @@ const REMOVALS_READ_MAX: usize = 1024;
 
 /// Filters out the change log records that belong to a deleted tenant with the same name. The caller must already have
 /// excluded the records from before `tenant` was created.
-pub(crate) fn retain_own_changes(
+pub(crate) fn exclude_deleted_tenant_changes(
     view: &dyn StoreReader,
     tenant: &Tenant,
     rows: Vec<(ChangeId, Change)>,
@@ -62,14 +62,14 @@ fn is_from_deleted_tenant(
         Action::DeliveriesCancelled | Action::DeadLettersExpired | Action::JobCancelled | Action::JobDone
     );
     match change.details.object.parse() {
-        Ok(id) if is_background => Ok(config::last_destination(view, tenant, &id)?.is_none()),
+        Ok(id) if is_background => Ok(config::current_or_removed_destination(view, tenant, &id)?.is_none()),
         Ok(_) | Err(_) => Ok(false),
     }
 }
 
 /// If a deleted tenant had the same name as the current one, rewrites the request id so that it is specific to the
 /// current tenant. The id then cannot collide with any id that the deleted tenant used.
-pub(crate) fn scope_request_id(
+pub(crate) fn scope_request_id_to_tenant(
     view: &dyn StoreReader,
     name: &TenantId,
     request_id: &mut String,
@@ -111,17 +111,21 @@ impl ApiOperations {
     ///
     /// Without this wait, a new tenant could take the same name before the record is written. The record would be
     /// hidden from the new tenant, and would leave a gap in that tenant's export of the change log.
-    pub(super) async fn await_removals(&self, name: &TenantId, deadline: Instant) -> Result<(), StoreError> {
+    pub(super) async fn await_destination_removals(
+        &self,
+        name: &TenantId,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
         let now = Instant::now();
         let until = now + REMOVALS_TIMEOUT.min(deadline.saturating_duration_since(now) / 4);
-        while Instant::now() < until && has_removals(&self.replica().view(), name)? {
+        while Instant::now() < until && has_pending_destination_removals(&self.replica().view(), name)? {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
 }
 
-fn has_removals(view: &dyn StoreReader, name: &TenantId) -> Result<bool, StoreError> {
+fn has_pending_destination_removals(view: &dyn StoreReader, name: &TenantId) -> Result<bool, StoreError> {
     let Some(tenant) = config::tenant(view, name)? else {
         return Ok(false);
     };

@@ -75,12 +75,12 @@ fn build_update_command(
     actor: Actor,
 ) -> Result<UpdatePortal, ApiError> {
     let mut validator = FieldValidator::default();
-    let logo = (!request.logo.is_empty()).then(|| logo::inspect_image(&request.logo));
+    let logo = (!request.logo.is_empty()).then(|| logo::validate_logo_image(&request.logo));
     if logo.is_some() && request.logo_reset {
-        validator.reject("logo_reset", "cannot be combined with `logo`");
+        validator.add_error("logo_reset", "cannot be combined with `logo`");
     }
     if !request.kinds.is_empty() && request.kinds_reset {
-        validator.reject("kinds_reset", "cannot be combined with `kinds`");
+        validator.add_error("kinds_reset", "cannot be combined with `kinds`");
     }
     let theme = parse_theme(request.theme).map_err(str::to_owned);
     let changes = UpdatePortal {
@@ -94,15 +94,19 @@ fn build_update_command(
             request.accent.as_deref().map(normalize_accent_color),
         ),
         theme: validate_optional(&mut validator, "theme", theme.transpose()),
-        kinds: validate_optional(&mut validator, "kinds", Some(validate_kinds(request.kinds)))
-            .unwrap_or_default(),
+        kinds: validate_optional(
+            &mut validator,
+            "kinds",
+            Some(validate_destination_kinds(request.kinds)),
+        )
+        .unwrap_or_default(),
         kinds_reset: request.kinds_reset,
         filters: request.filters,
         transforms: request.transforms,
         ..UpdatePortal::default()
     };
     let request_id = validator.request_id_or_new(request.request_id);
-    let changes = validator.finish(Some(changes))?;
+    let changes = validator.into_result(Some(changes))?;
     if changes == UpdatePortal::default() {
         let reason = "nothing to update: specify at least one field";
         return Err(ApiError::invalid("name", reason));
@@ -121,7 +125,7 @@ fn validate_optional<T>(
     field: &str,
     value: Option<Result<T, String>>,
 ) -> Option<T> {
-    value?.map_err(|reason| validator.reject(field, reason)).ok()
+    value?.map_err(|reason| validator.add_error(field, reason)).ok()
 }
 
 fn validate_name(text: &str) -> Result<String, String> {
@@ -161,7 +165,7 @@ fn normalize_accent_color(text: &str) -> Result<String, String> {
     }
 }
 
-fn validate_kinds(mut kinds: Vec<String>) -> Result<Vec<String>, String> {
+fn validate_destination_kinds(mut kinds: Vec<String>) -> Result<Vec<String>, String> {
     kinds.sort_unstable();
     kinds.dedup();
     let Some(unknown) = kinds.iter().find(|kind| registry::find_adapter(kind).is_none()) else {

@@ -72,7 +72,7 @@ fn merge_exponential(
         // The request omits some fields of the exponential backoff. They cannot be filled in from the current policy,
         // because that policy is an explicit list of delays.
         (RetryDelays::Explicit(_), ..) => {
-            validator.reject(
+            validator.add_error(
                 "retry.exponential",
                 "the current policy is an explicit list of waits: provide a new list, or switch to exponential \
                  backoff by setting first, factor, cap and retries together",
@@ -119,7 +119,7 @@ mod tests {
     fn try_merge(current: &RetryPolicy, requested: v1::RetryPolicy) -> Result<RetryPolicy, ApiError> {
         let mut validator = FieldValidator::default();
         let policy = merge_policy(Some(&requested), current.clone(), &mut validator);
-        validator.finish(Some(policy))
+        validator.into_result(Some(policy))
     }
 
     fn exponential_request(growing: v1::ExponentialWaits) -> v1::RetryPolicy {

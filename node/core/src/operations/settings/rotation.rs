@@ -5,7 +5,7 @@ use bytes::Bytes;
 use pushrail_adapters::registry;
 use pushrail_api::v1::RotateCredentialRequest;
 use pushrail_machine::command::{Command, RotateCredential};
-use pushrail_machine::query::requests::{RequestOperation, rotation_hash};
+use pushrail_machine::query::requests::{RequestOperation, rotate_credential_request_hash};
 use pushrail_model::change::Actor;
 use pushrail_model::destination::{Destination, DestinationSpec};
 use pushrail_model::ids::{DestinationId, TenantId};
@@ -16,7 +16,7 @@ use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
 use crate::operations::settings::credentials::SuppliedCredential;
 use crate::operations::settings::destinations::DestinationWithCredential;
-use crate::operations::settings::lookup::{ObjectChange, ObjectRef};
+use crate::operations::settings::lookup::{ObjectChangeRequest, ObjectRef};
 use crate::operations::settings::validator::FieldValidator;
 
 /// The maximum number of times that a rotation is tried if the destination keeps changing concurrently.
@@ -38,11 +38,11 @@ impl ApiOperations {
         let overlap = validator.parse_duration("overlap", request.overlap.as_ref());
         let overlap = overlap.unwrap_or(limits::CREDENTIAL_OVERLAP_DEFAULT);
         if overlap > limits::CREDENTIAL_OVERLAP_MAX {
-            validator.reject("overlap", format!("must be at most 7 days, got {overlap}"));
+            validator.add_error("overlap", format!("must be at most 7 days, got {overlap}"));
         }
-        let (tenant, id) = validator.finish(tenant.zip(id))?;
+        let (tenant, id) = validator.into_result(tenant.zip(id))?;
 
-        let change = ObjectChange {
+        let change = ObjectChangeRequest {
             tenant: tenant.clone(),
             object: ObjectRef::Destination(id.clone()),
             act: RequestOperation::Rotate,
@@ -70,9 +70,9 @@ impl ApiOperations {
             let (credential, certificate_expires) = match sealed {
                 Ok(sealed) => sealed,
                 Err(error) => {
-                    let content = rotation_hash(overlap);
+                    let content = rotate_credential_request_hash(overlap);
                     return Err(self
-                        .error_unless_applied(
+                        .error_or_already_applied(
                             error,
                             &change,
                             content,
@@ -110,7 +110,7 @@ impl ApiOperations {
             complete: false,
         };
         Ok(DestinationWithCredential {
-            credential: self.visible_credential(&proposed, &tenant, &current, &supplied)?,
+            credential: self.credential_fields_to_return(&proposed, &tenant, &current, &supplied)?,
             destination: current,
             token: proposed.token,
         })
@@ -126,27 +126,29 @@ impl ApiOperations {
         let kind = &current.spec.kind;
         let mut validator = FieldValidator::default();
         let next_credential = match self.open_credential(tenant, current) {
-            Ok(before) => registry::rotate_credential(kind, supplied, &before),
+            Ok(before) => registry::build_rotated_credential(kind, supplied, &before),
             // This node cannot decrypt the current credential. The rotation can still proceed if it needs no field of
             // that credential. This lets a user replace a credential whose encryption key was lost.
             Err(locked) => {
                 match validator.collect_adapter_errors(registry::fields_kept_by_rotation(kind, supplied)) {
                     Some(kept) if !kept.is_empty() => return Err(undecryptable_fields_error(locked, &kept)),
-                    Some(_) | None => registry::fill_credential(kind, supplied),
+                    Some(_) | None => registry::add_generated_credential_fields(kind, supplied),
                 }
             }
         };
         let Some(credential) = validator.collect_adapter_errors(next_credential) else {
-            return validator.finish(None);
+            return validator.into_result(None);
         };
         let plain = DestinationSpec {
             credential,
             ..current.spec.clone()
         };
-        validator.collect_adapter_errors(registry::open(&plain, self.net()).map(|_| ()));
-        validator.finish(Some(()))?;
-        self.check_fields_format(&plain)?;
-        self.check_issuer(&plain)?;
+        validator.collect_adapter_errors(
+            registry::open_destination_client(&plain, self.outbound_network()).map(|_| ()),
+        );
+        validator.into_result(Some(()))?;
+        self.check_format_supports_fields(&plain)?;
+        self.require_issuer_if_keyless(&plain)?;
         Ok(plain.credential)
     }
 }

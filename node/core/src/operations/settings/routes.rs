@@ -19,7 +19,7 @@ use crate::convert;
 use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
 use crate::operations::patterns;
-use crate::operations::settings::lookup::{ObjectChange, ObjectRef};
+use crate::operations::settings::lookup::{ObjectChangeRequest, ObjectRef};
 use crate::operations::settings::validator::FieldValidator;
 use crate::operations::settings::{DeleteRequest, map_read_back_error};
 
@@ -39,7 +39,7 @@ impl ApiOperations {
         let patterns = patterns::from_request(&mut validator, Some(request.pattern), &request.patterns, None);
         let destination = validator.parse_id("destination", &request.destination);
         let all = tenant.zip(id).zip(patterns.zip(destination));
-        let ((tenant, id), (patterns, destination)) = validator.finish(all)?;
+        let ((tenant, id), (patterns, destination)) = validator.into_result(all)?;
         self.check_script(&tenant, ScriptKind::Filter, &request.filter)
             .await?;
         let command = Command::PutRoute(PutRoute {
@@ -62,7 +62,7 @@ impl ApiOperations {
         actor: Actor,
         deadline: Instant,
     ) -> Result<(Route, ConsistencyToken), ApiError> {
-        let content_hash = convert::content_hash(&UpdateRouteRequest {
+        let content_hash = convert::request_content_hash(&UpdateRouteRequest {
             version: 0,
             request_id: String::new(),
             ..request.clone()
@@ -75,7 +75,7 @@ impl ApiOperations {
         let destination: Option<DestinationId> = request
             .destination
             .and_then(|destination| validator.parse_id("destination", &destination));
-        let (tenant, id) = validator.finish(tenant.zip(id))?;
+        let (tenant, id) = validator.into_result(tenant.zip(id))?;
         let has_patterns = request.pattern.is_some() || !request.patterns.is_empty();
         if !has_patterns && destination.is_none() && request.filter.is_none() && request.disabled.is_none() {
             return Err(ApiError::invalid(
@@ -83,7 +83,7 @@ impl ApiOperations {
                 "nothing to update: specify at least one field",
             ));
         }
-        let change = ObjectChange {
+        let change = ObjectChangeRequest {
             tenant: tenant.clone(),
             object: ObjectRef::Route(id.clone()),
             act: RequestOperation::Update,
@@ -93,7 +93,7 @@ impl ApiOperations {
             let id = id.clone();
             move |view: &dyn StoreReader, tenant: &Tenant| config::route(view, tenant, &id)
         };
-        let mut route = self.read_current(&change, deadline, query).await?;
+        let mut route = self.read_current_object(&change, deadline, query).await?;
         // A request for an older version is either a repeat or a conflict, and the state machine ignores the new values
         // in both cases. So do not validate those values against the current route, which the caller has not seen.
         if request.version >= route.version {
@@ -102,7 +102,7 @@ impl ApiOperations {
                 let current = Some(&route.patterns);
                 let patterns =
                     patterns::from_request(&mut validator, request.pattern, &request.patterns, current);
-                route.patterns = validator.finish(patterns)?;
+                route.patterns = validator.into_result(patterns)?;
             }
             if let Some(filter) = request.filter {
                 self.check_changed_filter(&tenant, &filter, &route.filter).await?;
@@ -134,7 +134,7 @@ impl ApiOperations {
         let request_id = validator.request_id_or_new(removal.request_id);
         let tenant: Option<TenantId> = validator.parse_id("tenant", &removal.tenant);
         let id: Option<RouteId> = validator.parse_id("route", &removal.object);
-        let (tenant, id) = validator.finish(tenant.zip(id))?;
+        let (tenant, id) = validator.into_result(tenant.zip(id))?;
         let command = Command::RemoveRoute(RemoveRoute {
             tenant,
             id,

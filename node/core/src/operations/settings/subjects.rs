@@ -55,13 +55,13 @@ impl ApiOperations {
     }
 
     /// Makes sure that the tenant has a subject if this destination uses keyless access.
-    pub(in crate::operations) async fn ensure_subject(
+    pub(in crate::operations) async fn ensure_subject_if_keyless(
         &self,
         tenant: &TenantId,
         spec: &DestinationSpec,
         deadline: Instant,
     ) -> Result<(), ApiError> {
-        let Some(field) = registry::identity_field(spec) else {
+        let Some(field) = registry::field_requiring_issuer(spec) else {
             return Ok(());
         };
         match Box::pin(self.get_or_create_subject(tenant, deadline)).await {
@@ -71,8 +71,8 @@ impl ApiOperations {
     }
 
     /// Rejects a destination that uses keyless access while the issuer is off.
-    pub(super) fn check_issuer(&self, spec: &DestinationSpec) -> Result<(), ApiError> {
-        match registry::identity_field(spec) {
+    pub(super) fn require_issuer_if_keyless(&self, spec: &DestinationSpec) -> Result<(), ApiError> {
+        match registry::field_requiring_issuer(spec) {
             Some(field) if !query::issuer(&self.replica().view())?.is_enabled() => {
                 Err(keyless_disabled_error(field))
             }

@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use crate::convert;
 use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, read_back_error};
-use crate::operations::settings::lookup::{ObjectChange, ObjectRef};
+use crate::operations::settings::lookup::{ObjectChangeRequest, ObjectRef};
 use crate::operations::settings::map_read_back_error;
 use crate::operations::settings::validator::FieldValidator;
 
@@ -51,20 +51,20 @@ impl ApiOperations {
         let id: Option<TenantId> =
             validator.parse_or_derive_id("tenant", &request.tenant, &["tenant", &request_id]);
         if request.if_not_exists && request.tenant.is_empty() {
-            validator.reject("tenant", "is required with `if_not_exists`");
+            validator.add_error("tenant", "is required with `if_not_exists`");
         }
         validator.check_description(&request.description);
         let display_name = Some(request.display_name.as_str()).filter(|name| !name.is_empty());
         check_profile(&mut validator, display_name, request.labels.as_ref());
         let retention = validator.check_retention(request.retention.as_ref());
-        let id = validator.finish(id)?;
+        let id = validator.into_result(id)?;
         let profile = self.merge_profile(Profile::default(), display_name, request.labels)?;
         let command = Command::PutTenant(PutTenant {
             profile,
             id: id.clone(),
             description: request.description,
             retention,
-            recipients: self.validate_recipients(&request.recipients)?,
+            recipients: self.validate_recipient_keys(&request.recipients)?,
             quota: request.quota.map(convert::quota_from_proto).unwrap_or_default(),
             request_id,
             actor: Some(actor),
@@ -96,7 +96,7 @@ impl ApiOperations {
         actor: Actor,
         deadline: Instant,
     ) -> Result<(Tenant, ConsistencyToken), ApiError> {
-        let content_hash = convert::content_hash(&UpdateTenantRequest {
+        let content_hash = convert::request_content_hash(&UpdateTenantRequest {
             version: 0,
             request_id: String::new(),
             ..request.clone()
@@ -107,26 +107,26 @@ impl ApiOperations {
         validator.require_version(request.version);
         let retention = validator.check_retention(request.retention.as_ref());
         let retention_unchanged = retention == Retention::default() && !request.retention_reset;
-        let recipients = self.validate_recipients(&request.recipients)?;
+        let recipients = self.validate_recipient_keys(&request.recipients)?;
         let recipients_unchanged = recipients.is_empty() && !request.recipients_reset;
         let display_name = request.display_name.as_deref();
         check_profile(&mut validator, display_name, request.labels.as_ref());
         let sets_text = request.description.is_some() || display_name.is_some() || request.labels.is_some();
         if !sets_text && retention_unchanged && recipients_unchanged && request.quota.is_none() {
-            validator.reject("description", "nothing to update: specify at least one field");
+            validator.add_error("description", "nothing to update: specify at least one field");
         }
         if let Some(description) = &request.description {
             validator.check_description(description);
         }
-        let id = validator.finish(id)?;
-        let change = ObjectChange {
+        let id = validator.into_result(id)?;
+        let change = ObjectChangeRequest {
             tenant: id.clone(),
             object: ObjectRef::Tenant,
             act: RequestOperation::Update,
             request_id,
         };
         let stored_tenant = self
-            .read_current(&change, deadline, |_, tenant| Ok(Some(tenant.clone())))
+            .read_current_object(&change, deadline, |_, tenant| Ok(Some(tenant.clone())))
             .await?;
         // It is safe to fill in values from `stored_tenant`. If the tenant changes in the meantime, its version changes
         // too, and the command is rejected.
@@ -171,9 +171,9 @@ impl ApiOperations {
         let request_id = validator.request_id_or_new(request.request_id);
         let id: Option<TenantId> = validator.parse_id("tenant", &request.tenant);
         if request.erase_payloads && !request.cascade {
-            validator.reject("erase_payloads", "requires `cascade`");
+            validator.add_error("erase_payloads", "requires `cascade`");
         }
-        let id = validator.finish(id)?;
+        let id = validator.into_result(id)?;
         if request.cascade {
             let removal = StartTenantRemoval {
                 id,
@@ -184,7 +184,7 @@ impl ApiOperations {
             };
             return self.start_tenant_removal(removal, deadline).await;
         }
-        self.await_removals(&id, deadline).await?;
+        self.await_destination_removals(&id, deadline).await?;
         let command = Command::RemoveTenant(RemoveTenant {
             id,
             version: request.version,
@@ -288,7 +288,7 @@ fn check_profile(validator: &mut FieldValidator, display_name: Option<&str>, lab
     let display_name = display_name.unwrap_or_default();
     validator.check_length("display_name", display_name, limits::DISPLAY_NAME_BYTES_MAX);
     if display_name.contains(char::is_control) {
-        validator.reject("display_name", "must be one line without control characters");
+        validator.add_error("display_name", "must be one line without control characters");
     }
     if let Some(labels) = labels {
         validator.check_string_map("labels", &labels.labels);

@@ -29,7 +29,7 @@ pub(crate) struct FieldValidator {
 
 impl FieldValidator {
     /// Adds an error.
-    pub(crate) fn reject(&mut self, field: &str, reason: impl Into<String>) {
+    pub(crate) fn add_error(&mut self, field: &str, reason: impl Into<String>) {
         self.errors.push(FieldError::new(field, reason));
     }
 
@@ -65,7 +65,7 @@ impl FieldValidator {
             return format!("req-{:032x}", rand::random::<u128>());
         }
         if request_id.len() > limits::REQUEST_ID_BYTES_MAX {
-            self.reject(
+            self.add_error(
                 "request_id",
                 too_long_message(&request_id, limits::REQUEST_ID_BYTES_MAX),
             );
@@ -76,7 +76,7 @@ impl FieldValidator {
     /// Checks that the request specifies the object version that the caller last saw.
     pub(crate) fn require_version(&mut self, version: u64) {
         if version == 0 {
-            self.reject(
+            self.add_error(
                 "version",
                 "required: use the object's current version, as returned by get, list or your last change",
             );
@@ -102,7 +102,7 @@ impl FieldValidator {
     /// Checks the length of a string.
     pub(crate) fn check_length(&mut self, field: &str, text: &str, bytes_max: usize) {
         if text.len() > bytes_max {
-            self.reject(field, too_long_message(text, bytes_max));
+            self.add_error(field, too_long_message(text, bytes_max));
         }
     }
 
@@ -113,7 +113,7 @@ impl FieldValidator {
                 "must be at most {}, got {rate_limit}",
                 limits::DESTINATION_RATE_MAX
             );
-            self.reject("rate_limit", reason);
+            self.add_error("rate_limit", reason);
         }
         rate_limit
     }
@@ -126,7 +126,7 @@ impl FieldValidator {
                 "must be between 1h and 30d, or 0 to never disable the destination, got {}",
                 format_duration(after.as_duration())
             );
-            self.reject("disable_after", reason);
+            self.add_error("disable_after", reason);
         }
         Some(after)
     }
@@ -141,7 +141,7 @@ impl FieldValidator {
                 "must be between 1 and {}, got {concurrency}",
                 limits::DESTINATION_CONCURRENCY_MAX
             );
-            self.reject("concurrency", reason);
+            self.add_error("concurrency", reason);
         }
         concurrency
     }
@@ -150,7 +150,7 @@ impl FieldValidator {
     pub(crate) fn check_retention(&mut self, retention: Option<&v1::Retention>) -> Retention {
         let retention = convert::retention_from_proto(retention);
         for error in retention.bounds_violations() {
-            self.reject(&format!("retention.{}", error.field), error.to_string());
+            self.add_error(&format!("retention.{}", error.field), error.to_string());
         }
         retention
     }
@@ -163,7 +163,7 @@ impl FieldValidator {
     ) -> Option<Span> {
         let span = convert::span_of(length?);
         if span.is_none() {
-            self.reject(field, "must not be negative");
+            self.add_error(field, "must not be negative");
         }
         span
     }
@@ -191,7 +191,7 @@ impl FieldValidator {
             } => {
                 self.check_retry_delay("retry.exponential.first", *first);
                 if !(1..=FACTOR_MAX).contains(factor) {
-                    self.reject(
+                    self.add_error(
                         "retry.exponential.factor",
                         format!("must be between 1 and {FACTOR_MAX}, got {factor}"),
                     );
@@ -199,19 +199,19 @@ impl FieldValidator {
                 self.check_retry_delay("retry.exponential.cap", *cap);
                 if *retries > limits::RETRIES_MAX {
                     let reason = format!("must be at most {}, got {retries}", limits::RETRIES_MAX);
-                    self.reject("retry.exponential.retries", reason);
+                    self.add_error("retry.exponential.retries", reason);
                 }
             }
             RetryDelays::Explicit(waits) => {
                 let max = usize::try_from(limits::RETRIES_MAX).unwrap_or(usize::MAX);
                 if waits.len() > max {
-                    self.reject(
+                    self.add_error(
                         "retry.explicit.waits",
                         format!("must have at most {max} delays, got {}", waits.len()),
                     );
                 }
                 if let Some(wait) = waits.iter().find(|wait| !bound(**wait)) {
-                    self.reject(
+                    self.add_error(
                         "retry.explicit.waits",
                         format!("each delay must be at most 7 days, got {wait}"),
                     );
@@ -220,7 +220,7 @@ impl FieldValidator {
         }
         self.check_retry_delay("retry.window", policy.window);
         if !bound(policy.min_delay) {
-            self.reject(
+            self.add_error(
                 "retry.floor",
                 format!("must be at most 7 days, got {}", policy.min_delay),
             );
@@ -229,7 +229,7 @@ impl FieldValidator {
 
     fn check_retry_delay(&mut self, field: &str, wait: Span) {
         if wait == Span::ZERO || wait > limits::RETRY_WINDOW_MAX {
-            self.reject(
+            self.add_error(
                 field,
                 format!("must be greater than zero and at most 7 days, got {wait}"),
             );
@@ -255,7 +255,7 @@ impl FieldValidator {
     }
 
     /// Returns the value if there was no error.
-    pub(crate) fn finish<T>(self, read: Option<T>) -> Result<T, ApiError> {
+    pub(crate) fn into_result<T>(self, read: Option<T>) -> Result<T, ApiError> {
         match read {
             Some(value) if self.errors.is_empty() => Ok(value),
             _ => Err(ApiError::Invalid(self.errors)),
@@ -344,7 +344,7 @@ mod tests {
             min_delay: Span(8 * Span::DAY.0),
         });
 
-        let Err(ApiError::Invalid(errors)) = validator.finish(id) else {
+        let Err(ApiError::Invalid(errors)) = validator.into_result(id) else {
             panic!("it passed");
         };
 
@@ -371,6 +371,6 @@ mod tests {
 
         validator.check_retry_policy(&RetryPolicy::default());
 
-        assert_eq!(validator.finish(Some(())), Ok(()));
+        assert_eq!(validator.into_result(Some(())), Ok(()));
     }
 }

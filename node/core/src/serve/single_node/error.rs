@@ -60,7 +60,7 @@ impl SingleNodeError {
     /// Returns the process's exit code.
     pub(in crate::serve) fn exit_code(&self) -> u8 {
         match self {
-            Self::Directory(error) => exit::code_for(error.cause()),
+            Self::Directory(error) => exit::exit_code_for(error.cause()),
             Self::NotEmpty { .. }
             | Self::KeyRingMissing(_)
             | Self::ExpectsPeers(_)

@@ -95,8 +95,10 @@ async fn paused_delivery_outlives_retention() {
         let retention = world.tenant_retentions()[0];
         // Wait until retention has examined the expired event and decided to keep it, and has no other events to
         // delete.
-        let expired = upkeep::events::find_expired(&view, &retention, query::clock(&view).unwrap()).unwrap();
-        let retained = upkeep::retained::count(&view, &retention).unwrap();
+        let expired =
+            upkeep::events::plan_expired_event_drop(&view, &retention, query::cluster_time(&view).unwrap())
+                .unwrap();
+        let retained = upkeep::retained::count_retained_events(&view, &retention).unwrap();
         (expired.is_none() && retained == 1).then_some(())
     })
     .await;

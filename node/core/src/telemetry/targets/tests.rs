@@ -49,7 +49,7 @@ fn old_log_filters_match_moved_modules() {
             false,
         ),
     ] {
-        let targets: Targets = with_current_paths(filter).parse().unwrap();
+        let targets: Targets = with_moved_module_directives(filter).parse().unwrap();
 
         assert_eq!(
             targets.would_enable(module, &Level::DEBUG),
@@ -74,7 +74,7 @@ fn filters_follow_a_module_that_moved_twice() {
             false,
         ),
     ] {
-        let targets: Targets = with_current_paths(filter).parse().unwrap();
+        let targets: Targets = with_moved_module_directives(filter).parse().unwrap();
 
         assert_eq!(
             targets.would_enable("pushrail_raft::tasks::eraser", &Level::DEBUG),
@@ -89,7 +89,7 @@ fn translation_keeps_field_filters() {
     let filter = "info,pushrail_raft::trim[{node=1}]=debug";
 
     assert_eq!(
-        with_current_paths(filter),
+        with_moved_module_directives(filter),
         format!("pushrail_raft::tasks::trim[{{node=1}}]=debug,{filter}")
     );
 }

@@ -97,7 +97,7 @@ async fn plan_step(
         bytes_max: limits::UPKEEP_BYTES_MAX,
         time_limit: SEARCH_TIME_LIMIT,
     };
-    let found = operations.select_backfill(&owner.id, search).await?;
+    let found = operations.select_backfill_events(&owner.id, search).await?;
     Ok(found.revision.map(|routing_revision| AdvanceBackfill {
         partition,
         tenant,

@@ -141,7 +141,7 @@ fn ignores_unrelated_object_keys() {
         format!("{ID}/files/notes.txt"),
         format!("{ID}/files/old/CURRENT.{CHECKSUM}"),
     ] {
-        assert_eq!(parse_key(&key), None, "{key}");
+        assert_eq!(parse_object_key(&key), None, "{key}");
     }
 }
 
@@ -151,12 +151,12 @@ fn fuzz_parsed_key_stays_in_generation() {
         format!("{ID}/backup.json.age"),
         format!("{ID}/files/000012.sst.{CHECKSUM}"),
     ];
-    assert!(samples.iter().all(|key| parse_key(key).is_some()));
+    assert!(samples.iter().all(|key| parse_object_key(key).is_some()));
 
     Fuzzer::new(samples)
         .with_tokens(["/", "-", "+", ".age"])
         .run_text(|key| {
-            if let Some((id, _)) = parse_key(key) {
+            if let Some((id, _)) = parse_object_key(key) {
                 assert!(key.starts_with(&format!("{id}/")));
             }
         });

@@ -13,7 +13,7 @@ use object_store::path::Path as Key;
 use object_store::{ObjectMeta, ObjectStore as _, ObjectStoreExt as _};
 
 use crate::backup::BackupError;
-use crate::backup::generation::{ENCRYPTED_SUFFIX, Generation, GenerationId, ObjectKind, parse_key};
+use crate::backup::generation::{ENCRYPTED_SUFFIX, Generation, GenerationId, ObjectKind, parse_object_key};
 use crate::backup::s3::address::S3Address;
 use crate::backup::s3::failure::explain_error;
 use crate::backup::s3::settings::AwsSettings;
@@ -37,7 +37,7 @@ impl BucketClient {
     pub(crate) fn open(address: S3Address) -> Result<Self, BackupError> {
         // Installing the crypto provider fails only if one is already installed.
         drop(rustls::crypto::ring::default_provider().install_default());
-        let store = AwsSettings::from_env().builder(&address.bucket)?.build();
+        let store = AwsSettings::from_env().client_builder(&address.bucket)?.build();
         Ok(Self {
             store: store.map_err(|error| explain_error("configure the S3 client", &error))?,
             address,
@@ -63,7 +63,7 @@ impl BucketClient {
             generation.is_complete |= kind == ObjectKind::Manifest;
             generation.is_encrypted |= object.location.as_ref().ends_with(ENCRYPTED_SUFFIX);
         };
-        self.list(&self.root_prefix(), add).await?;
+        self.for_each_object(&self.root_prefix(), add).await?;
         Ok(all.into_values().collect())
     }
 
@@ -73,7 +73,7 @@ impl BucketClient {
         let add = |_, _, object: ObjectMeta| {
             sizes.insert(object.location, object.size);
         };
-        self.list(&self.generation_prefix(id), add).await?;
+        self.for_each_object(&self.generation_prefix(id), add).await?;
         Ok(sizes)
     }
 
@@ -125,14 +125,14 @@ impl BucketClient {
     }
 
     /// Deletes a generation.
-    pub(super) async fn delete(&self, id: &GenerationId) -> Result<(), BackupError> {
+    pub(super) async fn delete_generation(&self, id: &GenerationId) -> Result<(), BackupError> {
         let mut manifests = Vec::new();
         let mut files = Vec::new();
         let add = |_, kind, object: ObjectMeta| match kind {
             ObjectKind::Manifest => manifests.push(object.location),
             ObjectKind::File => files.push(object.location),
         };
-        self.list(&self.generation_prefix(id), add).await?;
+        self.for_each_object(&self.generation_prefix(id), add).await?;
         // Order: delete the manifest first, so that a partly deleted generation does not look complete.
         for keys in [manifests, files] {
             let mut deleted = self.store.delete_stream(stream::iter(keys).map(Ok).boxed());
@@ -157,7 +157,7 @@ impl BucketClient {
         self.address.prefix.clone().join(GENERATIONS)
     }
 
-    async fn list(
+    async fn for_each_object(
         &self,
         folder: &Key,
         mut add: impl FnMut(GenerationId, ObjectKind, ObjectMeta),
@@ -171,7 +171,12 @@ impl BucketClient {
                     "{folder} has more than {OBJECTS_MAX} objects; delete old generations, or use another prefix"
                 )));
             }
-            if let Some((id, kind)) = object.location.as_ref().strip_prefix(&root).and_then(parse_key) {
+            if let Some((id, kind)) = object
+                .location
+                .as_ref()
+                .strip_prefix(&root)
+                .and_then(parse_object_key)
+            {
                 add(id, kind, object);
             }
         }

@@ -8,11 +8,11 @@ use std::path::Path;
 
 use object_store::path::Path as Key;
 
-use crate::backup::encryption::{HEADER_BYTES_MAX, Identities};
+use crate::backup::encryption::{DecryptionKeys, HEADER_BYTES_MAX};
 use crate::backup::generation::Generation;
 use crate::backup::s3::bucket::{BucketClient, local_io_error};
 use crate::backup::s3::keys::ObjectKeys;
-use crate::backup::{BackupError, Manifest, io_error_at, read_checked};
+use crate::backup::{BackupError, Manifest, io_error_at, read_and_verify_checksum};
 
 /// The maximum size of a manifest, which is enough for 100,000 files.
 const MANIFEST_BYTES_MAX: u64 = 16 << 20;
@@ -20,7 +20,7 @@ const MANIFEST_BYTES_MAX: u64 = 16 << 20;
 /// A generation that is being restored.
 pub(crate) struct GenerationDownload<'a> {
     bucket: &'a BucketClient,
-    identities: Option<&'a Identities>,
+    identities: Option<&'a DecryptionKeys>,
     keys: ObjectKeys,
     sizes: BTreeMap<Key, u64>,
     /// The directory for the state's files. It also holds each object while it is decrypted.
@@ -32,7 +32,7 @@ impl<'a> GenerationDownload<'a> {
     pub(crate) async fn start(
         bucket: &'a BucketClient,
         generation: &Generation,
-        identities: Option<&'a Identities>,
+        identities: Option<&'a DecryptionKeys>,
         target: &'a Path,
     ) -> Result<Self, BackupError> {
         let id = &generation.id;
@@ -56,7 +56,7 @@ impl<'a> GenerationDownload<'a> {
     pub(crate) async fn fetch_manifest(&self) -> Result<Manifest, BackupError> {
         let key = self.keys.manifest_key();
         let mut text = Vec::new();
-        let mut reader = self.open(&key, MANIFEST_BYTES_MAX).await?;
+        let mut reader = self.download_and_open_object(&key, MANIFEST_BYTES_MAX).await?;
         reader.read_to_end(&mut text).map_err(unreadable_error(&key))?;
         Manifest::parse(&text, key.as_ref())
     }
@@ -66,10 +66,10 @@ impl<'a> GenerationDownload<'a> {
         for file in &manifest.files {
             let key = self.keys.file_key(file);
             let path = self.target.join(&file.name);
-            let reader = self.open(&key, file.bytes).await?;
+            let reader = self.download_and_open_object(&key, file.bytes).await?;
             let mut copy = File::create_new(&path).map_err(io_error_at(&path))?;
             let write = |chunk: &[u8]| copy.write_all(chunk).map_err(io_error_at(&path));
-            read_checked(file, key.as_ref(), reader, unreadable_error(&key), write)?;
+            read_and_verify_checksum(file, key.as_ref(), reader, unreadable_error(&key), write)?;
             copy.sync_all().map_err(io_error_at(&path))?;
         }
         File::open(self.target)
@@ -78,7 +78,11 @@ impl<'a> GenerationDownload<'a> {
     }
 
     /// Downloads an object whose content has at most `plain_bytes_max`, and returns a reader of that content.
-    async fn open(&self, key: &Key, plain_bytes_max: u64) -> Result<Box<dyn Read>, BackupError> {
+    async fn download_and_open_object(
+        &self,
+        key: &Key,
+        plain_bytes_max: u64,
+    ) -> Result<Box<dyn Read>, BackupError> {
         let Some(&bytes) = self.sizes.get(key) else {
             return Err(BackupError::Damaged(format!("{key} is missing")));
         };

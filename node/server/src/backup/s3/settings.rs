@@ -11,7 +11,7 @@ use object_store::aws::AmazonS3Builder;
 use object_store::{Certificate, ClientOptions, RetryConfig};
 use url::Url;
 
-use crate::backup::{BackupError, read_setting};
+use crate::backup::{BackupError, read_setting_file};
 
 /// The time limit of a request. With four parts of 8 MiB in flight, it requires about 1 Mbit/s.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5 * 60);
@@ -34,7 +34,7 @@ impl AwsSettings {
     }
 
     /// Validates the settings, and returns a builder of a client for `bucket`. This sends no request.
-    pub(super) fn builder(&self, bucket: &str) -> Result<AmazonS3Builder, BackupError> {
+    pub(super) fn client_builder(&self, bucket: &str) -> Result<AmazonS3Builder, BackupError> {
         self.check_characters()?;
         self.check_credentials()?;
         let retry = RetryConfig {
@@ -151,7 +151,7 @@ impl AwsSettings {
                 endpoint.is_some_and(|url| url.scheme() == "http") && self.get("AWS_ROLE_ARN").is_none();
             return Ok(options.with_no_system_certificates(is_plain));
         };
-        let pem = read_setting("AWS_CA_BUNDLE", Path::new(path))?;
+        let pem = read_setting_file("AWS_CA_BUNDLE", Path::new(path))?;
         let certificates = Certificate::from_pem_bundle(pem.as_bytes()).unwrap_or_default();
         if certificates.is_empty() {
             return Err(BackupError::Invalid(format!(
@@ -188,7 +188,7 @@ mod tests {
                 ("AWS_ENDPOINT_URL", endpoint),
             ];
             let owned = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
-            AwsSettings(BTreeMap::from(owned)).builder("acme").is_ok()
+            AwsSettings(BTreeMap::from(owned)).client_builder("acme").is_ok()
         };
 
         assert!(is_accepted("true", "https://acme.store.example"));

@@ -6,7 +6,7 @@ use std::io::{self, Seek as _, Write as _};
 use object_store::path::Path as Key;
 
 use crate::backup::directory::BackupDir;
-use crate::backup::encryption::Recipients;
+use crate::backup::encryption::RecipientPublicKeys;
 use crate::backup::generation::{GenerationId, obsolete_generations};
 use crate::backup::s3::bucket::{BucketClient, local_io_error};
 use crate::backup::s3::keys::ObjectKeys;
@@ -18,7 +18,7 @@ pub(crate) async fn upload(
     id: &GenerationId,
     dir: &BackupDir,
     manifest: &Manifest,
-    recipients: Option<&Recipients>,
+    recipients: Option<&RecipientPublicKeys>,
 ) -> Result<(), BackupError> {
     let keys = ObjectKeys::new(bucket.generation_prefix(id), recipients.is_some());
     let mut sent = Vec::new();
@@ -26,7 +26,7 @@ pub(crate) async fn upload(
         let key = keys.file_key(file);
         let path = dir.path(file);
         let plain = File::open(&path).map_err(io_error_at(&path))?;
-        sent.push((put(bucket, &key, plain, recipients).await?, key));
+        sent.push((upload_file(bucket, &key, plain, recipients).await?, key));
     }
     // Order: upload the manifest last, and only if the store lists every file, because it marks the generation as
     // complete.
@@ -44,11 +44,11 @@ pub(crate) async fn upload(
         Ok(file)
     };
     let plain = write().map_err(local_io_error(&key))?;
-    put(bucket, &key, plain, recipients).await.map(drop)
+    upload_file(bucket, &key, plain, recipients).await.map(drop)
 }
 
 /// Deletes old and abandoned generations of the cluster that uploaded `own`, and returns their IDs.
-pub(crate) async fn prune(
+pub(crate) async fn prune_old_generations(
     bucket: &BucketClient,
     own: &GenerationId,
     keep: usize,
@@ -56,18 +56,18 @@ pub(crate) async fn prune(
     let all = bucket.list_generations().await?;
     let mut deleted = Vec::new();
     for id in obsolete_generations(&all, own, keep) {
-        bucket.delete(id).await?;
+        bucket.delete_generation(id).await?;
         deleted.push(id.to_string());
     }
     Ok(deleted)
 }
 
 /// Uploads one file, encrypted if there are recipients. Returns the size of the object.
-async fn put(
+async fn upload_file(
     bucket: &BucketClient,
     key: &Key,
     plain: File,
-    recipients: Option<&Recipients>,
+    recipients: Option<&RecipientPublicKeys>,
 ) -> Result<u64, BackupError> {
     let prepare = || -> io::Result<(u64, File)> {
         let mut file = plain;

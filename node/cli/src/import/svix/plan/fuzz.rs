@@ -28,8 +28,8 @@ fn any_svix_page_converts_within_limits() {
         }
         if let Ok(page) = serde_json::from_slice::<Page<Endpoint>>(bytes) {
             for item in &page.data {
-                drop(split_login(&item.url));
-                let lists = pattern_lists(item, problems);
+                drop(split_url_and_basic_auth(&item.url));
+                let lists = split_patterns_into_routes(item, problems);
                 assert!(lists.iter().all(|list| list.len() <= limits::ROUTE_PATTERNS_MAX));
             }
         }

@@ -6,7 +6,7 @@ use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed};
 use pushrail_model::time::Span;
 
 use super::*;
-use crate::delivery::message::ReturnedDelivery;
+use crate::delivery::message::DeliveryToRequeue;
 
 #[test]
 fn partial_batch_waits_until_deadline() {
@@ -37,7 +37,7 @@ fn partial_batch_waits_until_deadline() {
     );
 
     assert_eq!(harness.queue.next_step(harness.now), None);
-    assert_eq!(harness.queue.next_due(), Some(Timestamp(1900)));
+    assert_eq!(harness.queue.next_step_time(), Some(Timestamp(1900)));
     harness.now = Timestamp(1900);
     assert_eq!(
         harness.start_up_to(9),
@@ -65,13 +65,16 @@ fn batched_rows_start_once_in_one_request() {
         }
     }
     assert_eq!(
-        (harness.queue.in_flight(), harness.queue.unrecorded_count()),
+        (
+            harness.queue.concurrency_slots_in_use(),
+            harness.queue.unrecorded_count()
+        ),
         (3, 30)
     );
 
     harness
         .queue
-        .finish_request(queue, 3, ExchangeResult::Succeeded, harness.now);
+        .finish_request(queue, 3, RequestHealthSignal::Succeeded, harness.now);
     for row in &rows[..30] {
         harness.record_attempt(queue, *row);
     }
@@ -89,7 +92,7 @@ fn rejection_shrinks_batch_until_recorded() {
 
     harness
         .queue
-        .finish_request(queue, 1, ExchangeResult::Succeeded, harness.now);
+        .finish_request(queue, 1, RequestHealthSignal::Succeeded, harness.now);
     let rejection = BatchRejection {
         first: seq,
         destination_index: 0,
@@ -105,7 +108,7 @@ fn rejection_shrinks_batch_until_recorded() {
         },
         observed: Observed::default(),
     };
-    let returned = ReturnedDelivery {
+    let returned = DeliveryToRequeue {
         seq,
         batch_max: Some(7),
         rejection: Some(rejection.clone()),
@@ -113,11 +116,11 @@ fn rejection_shrinks_batch_until_recorded() {
     };
     harness.queue.requeue(queue, returned);
 
-    assert_eq!(harness.queue.batch_max(queue, seq, 500), 7);
-    assert_eq!(harness.queue.rejections(queue, seq), [rejection]);
+    assert_eq!(harness.queue.batch_size_max(queue, seq, 500), 7);
+    assert_eq!(harness.queue.batch_rejections(queue, seq), [rejection]);
     assert_eq!(harness.start_up_to(9), [(queue, row(900, 1))]);
     harness.end_and_record(queue, row(900, 1));
-    assert_eq!(harness.queue.batch_max(queue, seq, 500), 500);
+    assert_eq!(harness.queue.batch_size_max(queue, seq, 500), 500);
 }
 
 #[test]
@@ -134,7 +137,7 @@ fn requeued_follower_starts_if_now_due() {
 
     harness
         .queue
-        .requeue(queue, ReturnedDelivery::new_unsent(follower.1));
+        .requeue(queue, DeliveryToRequeue::new_unsent(follower.1));
 
     assert_eq!(harness.start_up_to(9), [(queue, follower)]);
 }
@@ -145,12 +148,12 @@ fn follower_batch_shrinks_after_two_failures() {
     let queue = queue_key(0, 1, 1);
     let seq = row(900, 9).1;
     let mut fails_behind = |head| {
-        let returned = ReturnedDelivery {
+        let returned = DeliveryToRequeue {
             behind: Some((row(900, head).1, 5)),
-            ..ReturnedDelivery::new_unsent(seq)
+            ..DeliveryToRequeue::new_unsent(seq)
         };
         harness.queue.requeue(queue, returned);
-        harness.queue.batch_max(queue, seq, 40)
+        harness.queue.batch_size_max(queue, seq, 40)
     };
 
     assert_eq!([1, 1, 1, 2].map(&mut fails_behind), [40, 40, 40, 5]);

@@ -51,7 +51,11 @@ fn in_flight_count_survives_backlog_removal() {
         harness.start_up_to(9);
     }
 
-    assert_eq!(harness.queue.in_flight(), 2, "not one, and not three");
+    assert_eq!(
+        harness.queue.concurrency_slots_in_use(),
+        2,
+        "not one, and not three"
+    );
 }
 
 #[test]
@@ -77,7 +81,7 @@ fn hanging_destination_does_not_block_others() {
 
     assert_eq!(delivered, 100);
     assert_eq!(
-        harness.queue.in_flight(),
+        harness.queue.concurrency_slots_in_use(),
         16,
         "the one that hangs keeps what it holds"
     );
@@ -108,7 +112,7 @@ fn held_destination_resumes_at_same_row() {
     harness.publish(queue, (0..5).map(|index| row(900, index)));
 
     assert_eq!(harness.start_up_to(9), []);
-    assert_eq!(harness.queue.oldest_due(), None, "it is nobody's lateness");
+    assert_eq!(harness.queue.earliest_due_time(), None, "it is nobody's lateness");
     harness.publish(queue, [row(901, 9)]);
     assert_eq!(harness.start_up_to(9), []);
 
@@ -129,10 +133,10 @@ fn unsent_delivery_is_requeued() {
 
     harness
         .queue
-        .finish_request(queue, 1, ExchangeResult::Succeeded, harness.now);
+        .finish_request(queue, 1, RequestHealthSignal::Succeeded, harness.now);
     harness.queue.requeue(queue, unsent_delivery(row(900, 1).1));
 
-    assert_eq!(harness.queue.in_flight(), 0);
+    assert_eq!(harness.queue.concurrency_slots_in_use(), 0);
     assert_eq!(harness.start_up_to(9), [(queue, row(900, 1))]);
 }
 

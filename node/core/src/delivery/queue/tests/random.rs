@@ -36,10 +36,10 @@ proptest::proptest! {
                     done += 1;
                 },
                 6 => if let Some((queue, row)) = under_way.pop() {
-                    world.queue.finish_request(queue, 1, ExchangeResult::Succeeded, world.now);
+                    world.queue.finish_request(queue, 1, RequestHealthSignal::Succeeded, world.now);
                     world.queue.requeue(queue, unsent_delivery(row.1));
                 },
-                _ => world.queue.resume(queue),
+                _ => world.queue.resume_destination(queue),
             }
             let started = world.start_up_to(usize::MAX);
             for one in &started {
@@ -47,7 +47,7 @@ proptest::proptest! {
                 assert!(one.1.0 <= world.now);
             }
             under_way.extend(started);
-            assert_eq!(world.queue.in_flight(), under_way.len());
+            assert_eq!(world.queue.concurrency_slots_in_use(), under_way.len());
             assert_eq!(world.queue.unrecorded_count(), under_way.len() + unrecorded.len());
         }
 

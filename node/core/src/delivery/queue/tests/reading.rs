@@ -15,9 +15,12 @@ fn single_publish_starts_and_empties_queue() {
     assert_eq!(harness.reads, 1);
     assert_eq!(harness.start_up_to(9), []);
     assert_eq!(harness.reads, 1, "nothing is left to read");
-    assert_eq!(harness.queue.next_due(), None);
+    assert_eq!(harness.queue.next_step_time(), None);
     assert_eq!(
-        (harness.queue.unrecorded_count(), harness.queue.in_flight()),
+        (
+            harness.queue.unrecorded_count(),
+            harness.queue.concurrency_slots_in_use()
+        ),
         (0, 0)
     );
     assert!(harness.queue.backlogs.is_empty() && harness.queue.states.is_empty());
@@ -30,11 +33,11 @@ fn delivery_waits_for_due_time() {
     harness.publish(queue, [row(1500, 1), row(2000, 2)]);
 
     assert_eq!(harness.start_up_to(9), []);
-    assert_eq!(harness.queue.next_due(), Some(Timestamp(1500)));
+    assert_eq!(harness.queue.next_step_time(), Some(Timestamp(1500)));
 
     harness.now = Timestamp(1500);
     assert_eq!(harness.start_up_to(9), [(queue, row(1500, 1))]);
-    assert_eq!(harness.queue.next_due(), Some(Timestamp(2000)));
+    assert_eq!(harness.queue.next_step_time(), Some(Timestamp(2000)));
 }
 
 #[test]

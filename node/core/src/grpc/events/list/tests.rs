@@ -100,11 +100,11 @@ fn wait_is_capped_and_needs_open_range() {
         ..request()
     };
 
-    assert_eq!(parse_wait(&request()), Ok(Duration::ZERO));
-    assert_eq!(parse_wait(&waiting), Ok(Duration::from_secs(1)));
-    assert_eq!(parse_wait(&long), Ok(Duration::from_secs(30)));
+    assert_eq!(parse_long_poll_timeout(&request()), Ok(Duration::ZERO));
+    assert_eq!(parse_long_poll_timeout(&waiting), Ok(Duration::from_secs(1)));
+    assert_eq!(parse_long_poll_timeout(&long), Ok(Duration::from_secs(30)));
     for (invalid, field) in invalid.iter().zip(["order", "until", "wait"]) {
-        let rejected = parse_wait(invalid).unwrap_err();
+        let rejected = parse_long_poll_timeout(invalid).unwrap_err();
         assert!(
             matches!(&rejected, ApiError::Invalid(errors) if errors[0].field == field),
             "{rejected:?}"
@@ -125,10 +125,10 @@ fn validates_after_id_and_type_patterns() {
     let own = id(Partition::for_tenant(&acme));
     let foreign = id(Partition::for_tenant(&"globex".parse().unwrap()));
 
-    assert_eq!(parse_after(&acme, ""), Ok(None));
-    assert_eq!(parse_after(&acme, &own.to_string()), Ok(Some(own.seq)));
-    assert!(parse_after(&acme, &foreign.to_string()).is_err());
-    assert!(parse_after(&acme, "evt_1").is_err());
+    assert_eq!(parse_after_event_id(&acme, ""), Ok(None));
+    assert_eq!(parse_after_event_id(&acme, &own.to_string()), Ok(Some(own.seq)));
+    assert!(parse_after_event_id(&acme, &foreign.to_string()).is_err());
+    assert!(parse_after_event_id(&acme, "evt_1").is_err());
     assert!(parse_patterns(&["order.**".to_owned()]).is_ok());
     assert!(parse_patterns(&["or*er".to_owned()]).is_err());
     assert!(parse_patterns(&vec!["order.*".to_owned(); 33]).is_err());

@@ -41,7 +41,7 @@ const REFERENCE_PREFIXES: [&str; 4] = ["#", "data:image/png;", "data:image/jpeg;
 const SVG_NAMESPACE: &str = "http://www.w3.org/2000/svg";
 
 /// Returns an image's metadata, or the reason why the image cannot be used as a logo.
-pub(super) fn inspect_image(image: &[u8]) -> Result<Logo, String> {
+pub(super) fn validate_logo_image(image: &[u8]) -> Result<Logo, String> {
     let size = u32::try_from(image.len()).ok();
     let size = size.filter(|_| image.len() <= LOGO_BYTES_MAX);
     let size = size.ok_or_else(|| format!("must be at most {LOGO_BYTES_MAX} bytes, got {}", image.len()))?;
@@ -69,7 +69,7 @@ fn check_svg(text: &str) -> Result<(), String> {
     }
     let mut rest = text;
     while let Some((_, markup)) = rest.split_once('<') {
-        rest = skip_markup(markup).map_err(|found| {
+        rest = check_and_skip_svg_markup(markup).map_err(|found| {
             let found: String = found.chars().take(40).collect();
             format!(
                 "must contain only shapes, text and bitmaps, without scripts, links or animations, but has `{}`; \
@@ -88,7 +88,7 @@ fn check_svg(text: &str) -> Result<(), String> {
 }
 
 /// Checks the markup that follows a `<`. Returns the text after that markup, or else the part that is not allowed.
-fn skip_markup(markup: &str) -> Result<&str, &str> {
+fn check_and_skip_svg_markup(markup: &str) -> Result<&str, &str> {
     for (start, end) in [("!--", "-->"), ("![CDATA[", "]]>"), ("/", ">")] {
         if let Some(inside) = markup.strip_prefix(start) {
             return inside.split_once(end).map(|(_, rest)| rest).ok_or(markup);
@@ -176,7 +176,7 @@ mod tests {
     fn rejects_svg_logo_with_script() {
         let plain = wrap_in_svg(r#"<text font-size="9">Sign on</text><g opacity="1"/>"#);
         assert_eq!(
-            inspect_image(plain.as_bytes()).unwrap().content_type,
+            validate_logo_image(plain.as_bytes()).unwrap().content_type,
             "image/svg+xml"
         );
 
@@ -197,7 +197,10 @@ mod tests {
             "<?xml-stylesheet href='#a'?>",
             "<!DOCTYPE svg [<!ENTITY a 'b'>]>",
         ] {
-            assert!(inspect_image(wrap_in_svg(inside).as_bytes()).is_err(), "{inside}");
+            assert!(
+                validate_logo_image(wrap_in_svg(inside).as_bytes()).is_err(),
+                "{inside}"
+            );
         }
     }
 
@@ -218,7 +221,7 @@ mod tests {
         Fuzzer::new([wrap_in_svg("<g a='1'/>")])
             .with_cases(300)
             .run(|image| {
-                if let Ok(logo) = inspect_image(image) {
+                if let Ok(logo) = validate_logo_image(image) {
                     assert!(logo.content_type.starts_with("image/") && image.len() <= LOGO_BYTES_MAX);
                 }
             });

@@ -2,7 +2,7 @@
 //! offer. A stored filter or transform may be sent back unchanged, so that its route or destination can still be
 //! edited.
 //!
-//! Invariant: `check_request` lists every method whose request can set a destination type, a filter or a transform.
+//! Invariant: `check_portal_restrictions` lists every method whose request can set a destination type, a filter or a transform.
 
 use prost::Message;
 use pushrail_api::v1;
@@ -14,7 +14,7 @@ use pushrail_model::tenant::Tenant;
 use crate::operations::error::ApiError;
 
 /// Checks an encoded request to the gRPC method at `path`. `tenant` is the session's tenant.
-pub(crate) fn check_request(
+pub(crate) fn check_portal_restrictions(
     view: &dyn StoreReader,
     tenant: &str,
     path: &str,
@@ -24,40 +24,40 @@ pub(crate) fn check_request(
     match path.trim_start_matches("/pushrail.v1.") {
         "Destinations/Create" => {
             let restrictions = restrictions()?;
-            let request = decode::<v1::CreateDestinationRequest>(request)?;
+            let request = decode_request::<v1::CreateDestinationRequest>(request)?;
             restrictions.check_kind(&request.kind)?;
             restrictions.check_transform("", Some(&request.transform))?;
             let filter = request.subscription.as_ref().map(|route| &route.filter);
             restrictions.check_filter("subscription.filter", "", filter)
         }
         "Destinations/TestDraft" => {
-            restrictions()?.check_kind(&decode::<v1::TestDraftRequest>(request)?.kind)
+            restrictions()?.check_kind(&decode_request::<v1::TestDraftRequest>(request)?.kind)
         }
         "Destinations/Update" => {
-            let request: v1::UpdateDestinationRequest = decode(request)?;
+            let request: v1::UpdateDestinationRequest = decode_request(request)?;
             restrictions()?.check_transform(&request.destination, request.transform.as_ref())
         }
         "Destinations/Preview" => {
-            let request: v1::PreviewTransformRequest = decode(request)?;
+            let request: v1::PreviewTransformRequest = decode_request(request)?;
             restrictions()?.check_transform(&request.destination, request.transform.as_ref())
         }
         "Routes/Create" => {
-            let request: v1::CreateRouteRequest = decode(request)?;
+            let request: v1::CreateRouteRequest = decode_request(request)?;
             restrictions()?.check_filter("filter", "", Some(&request.filter))
         }
         "Routes/Update" => {
-            let request: v1::UpdateRouteRequest = decode(request)?;
+            let request: v1::UpdateRouteRequest = decode_request(request)?;
             restrictions()?.check_filter("filter", &request.route, request.filter.as_ref())
         }
         "Routes/Test" => {
-            let request: v1::TestRouteRequest = decode(request)?;
+            let request: v1::TestRouteRequest = decode_request(request)?;
             restrictions()?.check_filter("filter", &request.route, request.filter.as_ref())
         }
         _ => Ok(()),
     }
 }
 
-fn decode<M: Message + Default>(request: &[u8]) -> Result<M, ApiError> {
+fn decode_request<M: Message + Default>(request: &[u8]) -> Result<M, ApiError> {
     M::decode(request)
         .map_err(|_| ApiError::invalid("request", "is not a valid request message for this method"))
 }
