@@ -207,7 +207,7 @@ async fn node_with_hung_reads_withdraws_and_stays_alive() {
         env.create_webhook(tenant, "orders", ResponseScript::default())
             .await;
         let api = env.api();
-        let patterns: Vec<String> = (0..24).map(|number| format!("type{number:0>120}")).collect();
+        let patterns: Vec<String> = (0..24).map(|number| format!("type{number:0>90}")).collect();
         try_join_all(
             patterns
                 .iter()
