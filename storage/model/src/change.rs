@@ -192,7 +192,7 @@ pub enum ObjectState {
 /// Describes a change: what was done, and to which object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeDetails {
-    /// The object's tenant, or [`TenantId::none`] for a change to the cluster.
+    /// The object's tenant, or [`TenantId::cluster_scope`] for a change to the cluster.
     pub tenant: TenantId,
     /// The id of the changed destination, route, event or member. Empty if the change affects the tenant itself or
     /// several destinations.
