@@ -370,13 +370,13 @@ impl StoreReader for FailStopView {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.state
             .stop_node_on_error(self.rows.get_with_blocking_runner(table, key, |read| {
-                run_blocking_read(|| self.state.stopwatches().read.time_if_free(read))
+                let _timing = self.state.stopwatches().read.try_start();
+                run_blocking_read(read)
             }))
     }
 
     fn scan(&self, table: Table, range: KeyRange, request: &mut RowVisitor<'_>) -> Result<(), StoreError> {
-        self.state
-            .stop_node_on_error(run_blocking_read(|| self.rows.scan(table, range, request)))
+        self.run_scan(request, |visitor| self.rows.scan(table, range, visitor))
     }
 
     fn scan_ranges(
@@ -385,9 +385,24 @@ impl StoreReader for FailStopView {
         ranges: &[KeyRange],
         request: &mut RowVisitor<'_>,
     ) -> Result<(), StoreError> {
-        self.state.stop_node_on_error(run_blocking_read(|| {
-            self.rows.scan_ranges(table, ranges, request)
-        }))
+        self.run_scan(request, |visitor| self.rows.scan_ranges(table, ranges, visitor))
+    }
+}
+
+impl FailStopView {
+    /// Runs a scan, and times it until its first row. A whole scan can take long even on a healthy disk.
+    fn run_scan(
+        &self,
+        visitor: &mut RowVisitor<'_>,
+        scan: impl FnOnce(&mut RowVisitor<'_>) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let mut timing = self.state.stopwatches().read.try_start();
+        let mut visit = |key: &[u8], value: &[u8]| {
+            drop(timing.take());
+            visitor(key, value)
+        };
+        self.state
+            .stop_node_on_error(run_blocking_read(|| scan(&mut visit)))
     }
 }
 

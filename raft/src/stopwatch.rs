@@ -32,16 +32,12 @@ impl Stopwatch {
         result
     }
 
-    /// Runs `operation`, and times it unless another thread's operation is being timed.
-    pub(crate) fn time_if_free<T>(&self, operation: impl FnOnce() -> T) -> T {
-        let claimed = self
-            .started
-            .compare_exchange(0, self.now(), Ordering::Relaxed, Ordering::Relaxed);
-        let result = operation();
-        if claimed.is_ok() {
-            self.stop();
-        }
-        result
+    /// Times an operation until the guard is dropped, unless another thread's operation is being timed.
+    pub(crate) fn try_start(&self) -> Option<StopwatchGuard<'_>> {
+        self.started
+            .compare_exchange(0, self.now(), Ordering::Relaxed, Ordering::Relaxed)
+            .ok()?;
+        Some(StopwatchGuard(self))
     }
 
     /// Marks the start of an operation.
@@ -75,5 +71,14 @@ impl Stopwatch {
 
     fn now(&self) -> u64 {
         u64::try_from(self.created.elapsed().as_micros() + 1).unwrap_or(u64::MAX)
+    }
+}
+
+/// Stops a stopwatch when it is dropped.
+pub(crate) struct StopwatchGuard<'a>(&'a Stopwatch);
+
+impl Drop for StopwatchGuard<'_> {
+    fn drop(&mut self) {
+        self.0.stop();
     }
 }

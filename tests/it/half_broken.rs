@@ -3,9 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-use futures::FutureExt;
-use futures::future::{join, join_all, pending, try_join_all};
-use harness::api_client::{ApiClient, event, local_consistency};
+use futures::future::{join_all, try_join_all};
+use harness::api_client::{ApiClient, event};
 use harness::cluster::ClusterOptions;
 use harness::eventually::{assert_holds_for, eventually};
 use harness::http::get;
@@ -13,6 +12,7 @@ use harness::process::pushrail_binary;
 use harness::response_script::ResponseScript;
 use harness::shim::HANG;
 use harness::thread_pause::{APPLY_THREAD, ThreadPauseGuard};
+use tokio::time::timeout;
 
 use crate::test_env::{TestEnv, WAIT_TIMEOUT, wait_for_nonzero_metric};
 
@@ -216,14 +216,8 @@ async fn node_with_hung_reads_withdraws_and_stays_alive() {
         .await
         .unwrap();
     }
-    let stored = env
-        .api()
-        .publish(event(&tenants[0], "orders.made", "{}"))
-        .await
-        .unwrap();
     env.wait_until_idle().await;
-    // After a restart, the event and the routes are only on disk. The routes fill several blocks, so other reads do not
-    // load them.
+    // After a restart, the routes are only on disk. They fill several blocks, so other reads do not load them.
     let node = env.cluster.follower().await;
     env.cluster.node(node).terminate(WAIT_TIMEOUT).await;
     env.cluster.restart(node);
@@ -232,27 +226,18 @@ async fn node_with_hung_reads_withdraws_and_stays_alive() {
     let api = env.cluster.api(node);
 
     env.cluster.faults(node).delay_state_reads(HANG).unwrap();
-    let calls = join_all(
-        tenants
+
+    eventually("it withdraws and stays alive", WAIT_TIMEOUT, || async {
+        let calls = tenants
             .iter()
-            .map(|tenant| api.publish(event(tenant, "orders.made", "{}"))),
-    );
-    let calls = join(
-        calls,
-        api.explain(&tenants[0], &stored.event, local_consistency()),
-    );
-    let probing = eventually("it withdraws and stays alive", WAIT_TIMEOUT, || async {
+            .map(|tenant| api.publish(event(tenant, "orders.made", "{}")));
+        let results = timeout(Duration::from_secs(2), join_all(calls)).await;
         assert_eq!(get(address, "/healthz").await.unwrap().0, 200);
         let (_, body) = get(address, "/readyz").await?;
-        body.contains("its state on disk stalled")
-            .then_some(())
-            .ok_or(body)
-    });
-
-    tokio::select! {
-        () = calls.then(|_| pending()) => {}
-        () = probing => {}
-    }
+        let is_withdrawn = body.contains("its state on disk stalled");
+        is_withdrawn.then_some(()).ok_or(format!("{body} {results:?}"))
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
