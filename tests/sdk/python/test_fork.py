@@ -168,7 +168,7 @@ def test_child_rejects_used_http_client(is_async: bool, address: str) -> None:
 def test_child_rejects_client_that_application_used(address: str) -> None:
     http = httpx.Client()
     caller = Caller(False, address, http)
-    http.post(f"{address}/v1/tenants/acme")
+    http.post(f"http://{address}/v1/tenants/acme")
 
     def work() -> None:
         with pytest.raises(RuntimeError, match="before a fork"):
