@@ -186,10 +186,10 @@ pub(crate) fn openraft_config(timings: &RaftTimings) -> Result<openraft::Config,
         install_snapshot_timeout: 600_000,
         // The byte limit in `limited_get_log_entries` is normally reached before this limit on the number of entries.
         max_payload_entries: 512,
-        api_batch_capacity: 4096,
-        api_batch_linger_ms: 0,
+        api_batch_capacity: Some(4096),
+        api_batch_linger_ms: Some(0),
         // Retry an unreachable node quickly, because it may be needed for a majority as soon as it is back.
-        backoff: "50ms 100ms 200ms ..500ms".to_owned(),
+        backoff: Some("50ms 100ms 200ms ..500ms".to_owned()),
         ..openraft::Config::default()
     }
     .validate()

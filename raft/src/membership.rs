@@ -31,6 +31,9 @@ pub(crate) async fn initialize_cluster(
         Err(RaftError::APIError(InitializeError::NotInMembers(_))) => Err(InitError::Members(
             "the node that received the request is not among the members".to_owned(),
         )),
+        Err(RaftError::APIError(InitializeError::InvalidMembership(error))) => {
+            Err(InitError::Members(error.to_string()))
+        }
         Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
             // A node also counts as initialized if it is a follower in a cluster that another node formed.
             let now = effective_membership(raft);

@@ -2,19 +2,20 @@
 //!
 //! It runs on the same runtime as the Raft core, so that a busy node is not mistaken for a dead one.
 
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::stream::{self, Stream, StreamExt};
-use openraft::raft::StreamAppendError;
+use openraft::async_runtime::WatchReceiver;
+use openraft::raft::{AppendError, VoteRequest};
 use pushrail_model::ids::{BatchNumber, LogIndex, NodeId};
 use pushrail_model::limits;
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::Span;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
@@ -38,14 +39,12 @@ use crate::snapshot::transfer::receive::SnapshotReceiver;
 use crate::state::machine::Raft;
 use crate::tasks::verifier::StateVerifier;
 use crate::tls::accept::PortTls;
-use crate::types::{LogId, Vote};
+use crate::types::TypeConfig;
 use crate::wire::proto::peer_server::{Peer, PeerServer};
 use crate::wire::{self, WireError, proto};
 
 /// The maximum time that one call waits for a fence.
 const FENCE_WAIT_MAX: Duration = Duration::from_secs(30);
-/// How long a heartbeat waits for the Raft core before this node tries to acknowledge it without the core.
-const HEARTBEAT_WAIT: Duration = Duration::from_millis(50);
 /// A node whose sync has hung for this long no longer confirms the leader, because it helps to commit nothing.
 const SYNC_HANG: Duration = Duration::from_secs(10);
 
@@ -98,29 +97,21 @@ impl PeerService {
         let sequence = request.sequence;
         let previous_sum = request.previous_sum;
         let request = calls::append_request_from_proto(request).map_err(malformed_status)?;
-        let previous = request.prev_log_id;
         if !self.history.check_append(&request, previous_sum) {
             return Err(Status::failed_precondition(
                 "this node's log has diverged from the leader's",
             ));
         }
         let _passed = self.receiver.append_lock().read().await;
-        let vote = request.vote;
-        let mut appending = pin!(self.raft.append_entries(request));
-        let response = loop {
-            match timeout(HEARTBEAT_WAIT, &mut appending).await {
-                Ok(response) => break response.map_err(stopped_status)?,
-                Err(_) if self.can_ack_heartbeat_early(vote, previous) => {
-                    return Ok(calls::append_result_to_proto(&Ok(previous), sequence));
-                }
-                Err(_) => {}
-            }
-        };
-        let result = response.into_stream_result(previous, previous);
+        let result = self.raft.append_entries(request).await.map_err(stopped_status)?;
+        // The Raft core has seen the heartbeat, so this node does not start an election.
+        if result.is_ok() && self.log.sync_stopwatches().oldest_running_duration() >= SYNC_HANG {
+            return Err(Status::unavailable("this node's disk has stalled"));
+        }
         // A heartbeat refers to an entry that this node has acknowledged, so a conflict means that the data directory
         // is an outdated copy. The exception is a node that does not vote yet: its directory is new, so it is expected
         // to lack entries.
-        if let Err(StreamAppendError::Conflict(missing)) = &result
+        if let Err(AppendError::Conflict { log_id: missing, .. }) = &result
             && self.peers.can_vote()
         {
             let evidence = format!("log entry {} is missing", missing.index);
@@ -129,15 +120,13 @@ impl PeerService {
         Ok(calls::append_result_to_proto(&result, sequence))
     }
 
-    /// Whether a heartbeat can be acknowledged before the Raft core responds. The core first waits for all running
-    /// syncs, which would cost the leader its majority on slow disks.
-    ///
-    /// The acknowledgement claims only that this node has voted for no later leader, and still has the entry `previous`,
-    /// which it synced earlier. A vote is in the log before it is granted, so the log shows both.
-    fn can_ack_heartbeat_early(&self, vote: Vote, previous: Option<LogId>) -> bool {
-        self.log.vote() == Some(vote)
-            && self.log.last_log_id() >= previous
-            && self.log.sync_stopwatches().oldest_running_duration() < SYNC_HANG
+    fn parse_vote_request(
+        &self,
+        request: Request<proto::VoteRequest>,
+    ) -> Result<VoteRequest<TypeConfig>, Status> {
+        self.peers.validate_vote_request(request.metadata())?;
+        let own_vote = self.raft.metrics().borrow_watched().vote;
+        calls::vote_request_from_proto(request.into_inner(), own_vote).map_err(malformed_status)
     }
 }
 
@@ -237,8 +226,7 @@ impl Peer for PeerService {
         &self,
         request: Request<proto::VoteRequest>,
     ) -> Result<Response<proto::VoteResponse>, Status> {
-        self.peers.validate_vote_request(request.metadata())?;
-        let request = calls::vote_request_from_proto(request.into_inner()).map_err(malformed_status)?;
+        let request = self.parse_vote_request(request)?;
         let response = self.raft.vote(request).await.map_err(stopped_status)?;
         Ok(Response::new(calls::vote_response_to_proto(&response)))
     }
@@ -247,8 +235,7 @@ impl Peer for PeerService {
         &self,
         request: Request<proto::VoteRequest>,
     ) -> Result<Response<proto::VoteResponse>, Status> {
-        self.peers.validate_vote_request(request.metadata())?;
-        let request = calls::vote_request_from_proto(request.into_inner()).map_err(malformed_status)?;
+        let request = self.parse_vote_request(request)?;
         let response = self.raft.pre_vote(request).await.map_err(stopped_status)?;
         Ok(Response::new(calls::vote_response_to_proto(&response)))
     }

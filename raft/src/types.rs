@@ -2,15 +2,12 @@
 //!
 //! A payload consists of bytes with a small header. It is stored and forwarded as received, and never re-encoded.
 
-mod core_runtime;
-
 use std::fmt;
 
 use bytes::Bytes;
 use openraft::EntryPayload;
 use openraft::errors::RPCError;
 use openraft::impls::leader_id_adv;
-use openraft::raft::StreamAppendResult;
 use pushrail_machine::responses::BatchResult;
 pub use pushrail_model::member::NodeAddresses;
 
@@ -23,7 +20,6 @@ openraft::declare_raft_types!(
         Node = NodeAddresses,
         Term = u64,
         LeaderId = LeaderId,
-        AsyncRuntime = core_runtime::CoreRuntime,
 );
 
 /// A leader's term and node ID.
@@ -35,14 +31,14 @@ pub type LogId = openraft::impls::LogId<LeaderId>;
 /// One entry of the log.
 pub type LogEntry = openraft::Entry<LeaderId, LogPayload>;
 /// An entry's payload: blank, batches, or a membership.
-pub type LogPayload = EntryPayload<EntryBytes, u64, NodeAddresses>;
+pub type LogPayload = EntryPayload<EntryBytes, Membership>;
 /// The cluster's voters and learners.
 pub type Membership = openraft::Membership<u64, NodeAddresses>;
 /// A membership and the ID of its log entry.
-pub type StoredMembership = openraft::StoredMembership<LeaderId, u64, NodeAddresses>;
+pub type StoredMembership = openraft::StoredMembership<LeaderId, Membership>;
 
 /// The result of one append request, as passed to the Raft core.
-pub(crate) type AppendResult = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
+pub(crate) type AppendResult = Result<openraft::raft::AppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
 /// The bytes of one entry: a header with the state's time, followed by the nodes' batches.
 #[derive(Clone, PartialEq, Eq)]

@@ -117,7 +117,7 @@ impl LeaderService {
                 });
             }
         };
-        let id = linearizer.read_log_id().log_id();
+        let id = *linearizer.read_log_id().log_id();
         Ok((id.leader_id.term, LogIndex(id.index)))
     }
 

@@ -4,7 +4,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use openraft::errors::{NetworkError, RPCError, Unreachable};
-use openraft::raft::StreamAppendError;
+use openraft::raft::AppendError;
 use pushrail_model::ids::NodeId;
 use tonic::Status;
 
@@ -21,7 +21,7 @@ pub(crate) fn handle_heartbeat_response(
     response: proto::AppendResponse,
 ) -> AppendResult {
     let appended = calls::append_result_from_proto(response).map_err(malformed_response_error)?;
-    if let Err(StreamAppendError::Conflict(_)) = appended {
+    if let Err(AppendError::Conflict { .. }) = appended {
         peers.record_failure(target, &lost_log_status());
         return Err(unreachable_error(&lost_log_status()));
     }
@@ -45,7 +45,9 @@ pub(crate) fn handle_append_response(
         Ok(Some(matched)) => {
             acknowledged.fetch_max(matched.index + 1, Ordering::AcqRel);
         }
-        Err(StreamAppendError::Conflict(missing)) if missing.index < acknowledged.load(Ordering::Acquire) => {
+        Err(AppendError::Conflict { log_id: missing, .. })
+            if missing.index < acknowledged.load(Ordering::Acquire) =>
+        {
             // Order: record the peer's data loss only after a heartbeat, not here, because recording it makes this
             // leader transfer its leadership. The peer must detect its own loss before that transfer, and it can only
             // do so from a heartbeat.

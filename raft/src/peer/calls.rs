@@ -1,11 +1,11 @@
 //! Converts the Raft core's requests and responses to and from protobuf: appends, votes and leadership transfers.
 
 use openraft::raft::{
-    AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderError, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 
-use crate::types::TypeConfig;
+use crate::types::{TypeConfig, Vote};
 use crate::wire::{
     WireError, entry_from_proto, entry_to_proto, log_id_from_proto, log_id_to_proto, missing_field_error,
     optional_log_id_from_proto, optional_log_id_to_proto, proto, vote_from_proto, vote_to_proto,
@@ -45,7 +45,7 @@ pub(crate) fn append_request_from_proto(
 
 /// Converts an append result to protobuf.
 pub(crate) fn append_result_to_proto(
-    result: &StreamAppendResult<TypeConfig>,
+    result: &AppendResult<TypeConfig>,
     sequence: u64,
 ) -> proto::AppendResponse {
     use proto::append_response::Outcome;
@@ -53,8 +53,8 @@ pub(crate) fn append_result_to_proto(
         Ok(matched) => Outcome::Matched(proto::Matched {
             log_id: optional_log_id_to_proto(matched.as_ref()),
         }),
-        Err(StreamAppendError::Conflict(id)) => Outcome::Conflict(log_id_to_proto(id)),
-        Err(StreamAppendError::HigherVote(vote)) => Outcome::HigherVote(vote_to_proto(vote)),
+        Err(AppendError::Conflict { log_id, .. }) => Outcome::Conflict(log_id_to_proto(log_id)),
+        Err(AppendError::HigherVote(vote)) => Outcome::HigherVote(vote_to_proto(vote)),
     };
     proto::AppendResponse {
         sequence,
@@ -65,13 +65,16 @@ pub(crate) fn append_result_to_proto(
 /// Converts an append result from protobuf.
 pub(crate) fn append_result_from_proto(
     response: proto::AppendResponse,
-) -> Result<StreamAppendResult<TypeConfig>, WireError> {
+) -> Result<AppendResult<TypeConfig>, WireError> {
     use proto::append_response::Outcome;
     Ok(
         match response.outcome.ok_or(missing_field_error("append outcome"))? {
             Outcome::Matched(matched) => Ok(optional_log_id_from_proto(matched.log_id)),
-            Outcome::Conflict(id) => Err(StreamAppendError::Conflict(log_id_from_proto(id))),
-            Outcome::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote_from_proto(vote))),
+            Outcome::Conflict(id) => Err(AppendError::Conflict {
+                log_id: log_id_from_proto(id),
+                hint: None,
+            }),
+            Outcome::HigherVote(vote) => Err(AppendError::HigherVote(vote_from_proto(vote))),
         },
     )
 }
@@ -81,18 +84,26 @@ pub(crate) fn vote_request_to_proto(request: &VoteRequest<TypeConfig>) -> proto:
     proto::VoteRequest {
         vote: Some(vote_to_proto(&request.vote)),
         last: optional_log_id_to_proto(request.last_log_id.as_ref()),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
+        leadership_transfer_from: request.leadership_transfer_from.as_ref().map(vote_to_proto),
     }
 }
 
-/// Converts a vote request from protobuf.
+/// Converts a vote request from protobuf. `own_vote` is the vote of this node.
+///
+/// Older versions do not say which leader asked for a transfer. It is taken to be this node's leader if the candidate
+/// stands in the next term, so that a delayed request cannot unseat a later leader.
 pub(crate) fn vote_request_from_proto(
     request: proto::VoteRequest,
+    own_vote: Vote,
 ) -> Result<VoteRequest<TypeConfig>, WireError> {
+    let vote = vote_from_proto(request.vote.ok_or(missing_field_error("vote request"))?);
+    let is_next_term = own_vote.leader_id.term.checked_add(1) == Some(vote.leader_id.term);
+    let implied = (request.leadership_transfer && own_vote.committed && is_next_term).then_some(own_vote);
     Ok(VoteRequest {
-        vote: vote_from_proto(request.vote.ok_or(missing_field_error("vote request"))?),
+        vote,
         last_log_id: optional_log_id_from_proto(request.last),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer_from: request.leadership_transfer_from.map(vote_from_proto).or(implied),
     })
 }
 
@@ -182,7 +193,7 @@ pub(crate) fn transfer_response_from_proto(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{LeaderId, LogId, Vote};
+    use crate::types::{LeaderId, LogId};
 
     #[test]
     fn append_distinguishes_none_from_index_zero() {
@@ -205,9 +216,29 @@ mod tests {
     }
 
     #[test]
+    fn transfer_flag_alone_counts_only_in_next_term() {
+        let leader = Vote::new_committed(7, 2);
+        let sender_of = |term, own_vote| {
+            let request = proto::VoteRequest {
+                vote: Some(vote_to_proto(&Vote::new(term, 3))),
+                leadership_transfer: true,
+                ..Default::default()
+            };
+            vote_request_from_proto(request, own_vote)
+                .unwrap()
+                .leadership_transfer_from
+        };
+
+        assert_eq!(sender_of(8, leader), Some(leader));
+        assert_eq!(sender_of(7, leader), None);
+        assert_eq!(sender_of(9, leader), None);
+        assert_eq!(sender_of(8, Vote::new(7, 2)), None);
+    }
+
+    #[test]
     fn missing_fields_return_errors() {
         assert!(append_request_from_proto(proto::AppendRequest::default()).is_err());
         assert!(append_result_from_proto(proto::AppendResponse::default()).is_err());
-        assert!(vote_request_from_proto(proto::VoteRequest::default()).is_err());
+        assert!(vote_request_from_proto(proto::VoteRequest::default(), Vote::new(0, 0)).is_err());
     }
 }

@@ -18,14 +18,14 @@ use crate::state::applier::{EntryApplier, payload_bytes};
 use crate::state::persist::{FlushPolicy, StateFlusher};
 use crate::state::scrub::StateScrubber;
 use crate::state::{self, OpenMode, StateHandle};
-use crate::types::{LeaderId, LogId, NodeAddresses, StoredMembership, TypeConfig};
+use crate::types::{LeaderId, LogId, Membership, StoredMembership, TypeConfig};
 
 /// The Raft core, with this crate's state machine.
 pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
 /// A snapshot's data.
 pub(crate) type SnapshotData = <StateMachine as RaftStateMachine<TypeConfig>>::SnapshotData;
 /// openraft's snapshot type.
-pub(crate) type Snapshot = openraft::storage::Snapshot<LeaderId, u64, NodeAddresses, SnapshotData>;
+pub(crate) type Snapshot = openraft::storage::Snapshot<LeaderId, Membership, SnapshotData>;
 
 /// The target size of a group of entries passed to the applier, which bounds memory use. The applier decides how to
 /// split the group into database writes.

@@ -252,6 +252,7 @@ async fn send_pre_vote(cluster: &TestCluster, from: u64, to: u64) -> Result<prot
             index: candidate.last_log.0,
         }),
         leadership_transfer: false,
+        leadership_transfer_from: None,
     });
     let metadata = request.metadata_mut();
     // Send the request as the unknown node 9. A request from a real node ID would be rejected as a duplicate, because
