@@ -10,6 +10,7 @@ import shutil
 import signal
 import subprocess
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 from commands import DEPLOY, PATIENCE, SCRATCH, eventually, fails, run, step
@@ -20,6 +21,11 @@ from store import BUCKET, PLAIN_URL, ROOT_USER, SECRET, TLS_URL, Metadata, Proxy
 HOME = SCRATCH / "backups"
 PART_BYTES = 8 * 2**20
 LONG_AGO = "2020-01-01T00:00:00Z"
+(POLICY,) = re.findall(r"```json\n(.*?)```", (DEPLOY.parent / "node/docs/backup.md").read_text(), re.S)
+# The prefix of the incremental backups. The documented policy covers it.
+DAILY = "pushrail/daily"
+INCREMENTAL = f"backup --to s3://{BUCKET}/{DAILY} --incremental"
+RELEASE_0_2_0 = "9385504"
 
 
 class Site:
@@ -49,7 +55,7 @@ class Site:
         }
 
     def start(self, args: str, **variables: str) -> subprocess.Popen[str]:
-        command = [os.environ["PUSHRAIL"], "cluster", *shlex.split(args), "-o", "json"]
+        command = [variables.pop("program", os.environ["PUSHRAIL"]), "cluster", *shlex.split(args), "-o", "json"]
         pipe = subprocess.PIPE
         return subprocess.Popen(
             command, env=self.environment | variables, cwd=HOME, stdout=pipe, stderr=pipe, text=True
@@ -95,6 +101,7 @@ def wrong_settings(site: Site) -> None:
     site.exits(2, "this is a secret key", f"{line} --recipients-file {site.identity}")
     site.exits(2, "must have the form", f"backup --to s3:/{BUCKET}/x")
     site.exits(2, "--to is a directory", f"backup --to here --recipient {site.recipient}")
+    site.exits(2, "applies only to s3", "backup --to here --incremental")
     site.exits(3, "no complete backup", site.restore_line("errors"))
 
     keyless = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
@@ -154,6 +161,10 @@ def damage(site: Site) -> None:
         site.store.put(key, original)
     site.exits(2, "is not encrypted", f"{site.restore_line('damaged')} --identity-file {site.identity}")
 
+    # The manifest of 150,000 files is this large.
+    site.store.put(manifest, site.store.get(manifest) + b" " * (17 * 2**20))
+    site.succeeds(site.restore_line("damaged"))
+
 
 def interruption(site: Site) -> None:
     line = f"{backup_line('killed')} --keep 1"
@@ -187,8 +198,7 @@ def interruption(site: Site) -> None:
 def timer(site: Site) -> str:
     """Sets up the timer with the documented policy, and returns the generation that it has uploaded."""
     book, server = site.book, site.book.servers[2]
-    (policy,) = re.findall(r"```json\n(.*?)```", (DEPLOY.parent / "node/docs/backup.md").read_text(), re.S)
-    site.store.add_user("writer", policy)
+    site.store.add_user("writer", POLICY)
     example = book.admin.path("/usr/share/pushrail/config/backup.env").read_text()
     settings = f"""{example}
 BACKUP_TO=s3://{BUCKET}/pushrail
@@ -254,6 +264,125 @@ def restore(site: Site, generation: str) -> None:
     book.customer.check_nothing_lost()
 
 
+def back_up_incrementally(site: Site, flags: str = "", **variables: str) -> Any:
+    """Uses only the documented permissions, and has no directory for a local copy."""
+    return site.succeeds(f"{INCREMENTAL} {flags}", AWS_ACCESS_KEY_ID="writer", TMPDIR="/missing", **variables)
+
+
+def add_restricted_writer(site: Site, name: str, action: str, keys: str) -> None:
+    """Adds a user whose backups fail at a chosen step."""
+    policy = json.loads(POLICY)
+    policy["Statement"].append({"Effect": "Deny", "Action": [action], "Resource": [f"arn:aws:s3:::{BUCKET}/{keys}"]})
+    site.store.add_user(name, json.dumps(policy))
+
+
+def shared_objects(site: Site) -> dict[str, Any]:
+    return site.store.objects(f"{DAILY}/incremental/objects")
+
+
+def objects_by_file(site: Site, backup: Any) -> dict[str, str]:
+    manifest = json.loads(site.store.get(f"{DAILY}/incremental/manifests/{backup['generation']}/backup.json"))
+    return {file["name"]: f"{DAILY}/incremental/{file['object']}" for file in manifest["files"]}
+
+
+def check_restores(site: Site, backup: Any, flags: str = "") -> None:
+    restored = site.succeeds(f"{site.restore_line(DAILY)} --generation {backup['generation']} {flags}")
+    assert all(restored[key] == backup[key] for key in ("index", "time", "credential_keys")), (restored, backup)
+
+
+def incremental_reuse(site: Site) -> None:
+    servers = [f"https://{host}:7400" for host in site.book.hosts()]
+    site.environment["PUSHRAIL_SERVER"] = servers[1]
+    first = back_up_incrementally(site)
+    site.book.customer.publish()
+    site.book.servers[5].shell("systemctl restart pushrail")
+    eventually("the node serves again", lambda: site.book.pushrail(f"tenants list --server {servers[1]}"))
+
+    site.proxy.bytes_left = 2**40
+    second = back_up_incrementally(site, PUSHRAIL_SERVER=",".join(servers))
+    assert second["node"] == first["node"] == 2 and second["index"] > first["index"]
+    assert 2**40 - site.proxy.bytes_left < second["fetched_bytes"] + 2**20
+    # The node may have compacted some files meanwhile.
+    before, after = objects_by_file(site, first), objects_by_file(site, second)
+    unchanged = [name for name in before if name in after and name.endswith((".sst", ".blob"))]
+    assert unchanged and all(before[name] == after[name] for name in unchanged), (before, after)
+
+    third = back_up_incrementally(site, "--keep 2")
+    assert list(site.generations(DAILY)) == [third["generation"], second["generation"]]
+    assert set(shared_objects(site)) == {*after.values(), *objects_by_file(site, third).values()}
+    check_restores(site, second)
+
+    key = after[unchanged[0]]
+    original = site.store.get(key)
+    for damaged in (bytes([original[0] ^ 1]) + original[1:], original[:-1]):
+        site.store.put(key, damaged)
+        site.exits(1, "is damaged", f"{site.restore_line(DAILY)} --generation {second['generation']}")
+    check_restores(site, back_up_incrementally(site))
+
+    # Another node has files with the same names. Nothing of the previous node is reused, and nothing of it remains.
+    output, warning = finish(site.start(f"{INCREMENTAL} --keep 1", PUSHRAIL_SERVER=servers[0]), 0)
+    other = json.loads(output)
+    assert "node 2 served the previous backup" in warning and other["fetched_bytes"] == other["bytes"]
+    assert set(shared_objects(site)) == set(objects_by_file(site, other).values())
+    site.environment["PUSHRAIL_SERVER"] = servers[0]
+
+
+def incremental_interruption(site: Site) -> None:
+    add_restricted_writer(site, "no-pruning", "s3:DeleteObject", "*/objects/*")
+    site.exits(7, "delete unused objects", f"{INCREMENTAL} --keep 1", AWS_ACCESS_KEY_ID="no-pruning")
+    site.succeeds(site.restore_line(DAILY))
+    needed = set(objects_by_file(site, back_up_incrementally(site, "--keep 1")).values())
+    assert set(shared_objects(site)) == needed
+
+    # A backup that lacks only its manifest could still be running, so its objects survive the generation that
+    # uploaded them. The next backup reuses them.
+    add_restricted_writer(site, "no-manifest", "s3:PutObject", "*/backup.json")
+    site.exits(4, "backup.json", INCREMENTAL, AWS_ACCESS_KEY_ID="no-manifest")
+    site.succeeds(f"{backup_line(DAILY)} --keep 1")
+    assert list(site.generations(DAILY).values()) == [True, False]
+    resumed = back_up_incrementally(site)
+    assert set(objects_by_file(site, resumed).values()) & needed
+
+    for process in [site.start(f"{INCREMENTAL} --keep 1") for _ in range(2)]:
+        finish(process, 0)
+    site.succeeds(site.restore_line(DAILY))
+
+
+def incremental_encryption(site: Site) -> None:
+    run("age-keygen", "-o", HOME / "second")
+    recipients = [f"--recipient {key}" for key in (site.recipient, run("age-keygen", "-y", HOME / "second").strip())]
+    for flags in (recipients[0], " ".join(recipients)):
+        backup = back_up_incrementally(site, flags)
+        assert backup["fetched_bytes"] == backup["bytes"], "new recipients require new objects"
+
+    backup = back_up_incrementally(site, " ".join(["--keep 1", *reversed(recipients)]))
+
+    assert backup["fetched_bytes"] < backup["bytes"]
+    check_restores(site, backup, "--identity-file second")
+    site.exits(5, "is encrypted; set --recipient", INCREMENTAL)
+
+
+def rollback(site: Site) -> None:
+    """Version 0.2.0 backs up its own cluster to a prefix that has incremental generations."""
+    old = HOME / "pushrail-0.2.0"
+    run("zstd", "-qd", Path(os.environ["TESTS_RELEASED"]) / RELEASE_0_2_0 / "pushrail.x86_64.zst", "-o", old)
+    old.chmod(0o755)
+    earlier = site.generations(DAILY)
+    with subprocess.Popen([old, "sandbox", "-o", "json", "--log-level", "off"], stdout=subprocess.PIPE) as sandbox:
+        try:
+            assert sandbox.stdout
+            site.environment["PUSHRAIL_SERVER"] = json.loads(sandbox.stdout.readline())["servers"][0]
+            del site.environment["PUSHRAIL_CA_FILE"], site.environment["PUSHRAIL_API_KEY_FILE"]
+            flags = f"--keep 1 --recipient {site.recipient}"
+            site.exits(5, "does not support incremental backups", f"{INCREMENTAL} {flags}")
+            backup = site.succeeds(f"{backup_line(DAILY)} {flags}", program=str(old))
+        finally:
+            sandbox.terminate()
+
+    assert list(site.generations(DAILY)) == [backup["generation"], *earlier]
+    check_restores(site, backup, f"--identity-file {site.identity} --without-keys")
+
+
 def test() -> None:
     with step("backups: first start"):
         site = Site()
@@ -266,6 +395,12 @@ def test() -> None:
         encryption(site, generation)
     with step("backups: restore after all machines are lost"):
         restore(site, generation)
+    for case in (incremental_reuse, incremental_interruption, incremental_encryption):
+        with step("backups: " + case.__name__.replace("_", " ")):
+            case(site)
+    if os.environ.get("TESTS_RELEASED"):
+        with step("backups: rollback"):
+            rollback(site)
     for server in (site.book.admin, *site.book.servers.values()):
         server.power_off()
     site.store.process.kill()

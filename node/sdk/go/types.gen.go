@@ -184,8 +184,25 @@ type BackfillSkipped struct {
 type BackupFile struct {
 	// The file's size in bytes.
 	Bytes int64 `json:"bytes"`
+	// Identifies the file across backups. Files with the same fingerprint have the same content, but it is not a
+	// checksum of the content. Set only for an incremental backup.
+	Fingerprint string `json:"fingerprint"`
 	// The file's name, without a directory.
 	Name string `json:"name"`
+}
+
+// Describes the state in a backup.
+type BackupState struct {
+	// The names of the encryption keys that a restore needs.
+	CredentialKeys []string `json:"credential_keys"`
+	// The time of the last change in the backup.
+	DataTime *time.Time `json:"data_time"`
+	// The data format.
+	Format int64 `json:"format"`
+	// The index of that entry.
+	Index int64 `json:"index"`
+	// The term of the last log entry that the backup includes.
+	Term int64 `json:"term"`
 }
 
 // CancelDeadLetterJobRequest is the argument of DeadLetters.CancelJob.
@@ -3704,6 +3721,9 @@ type SetupStep struct {
 
 // StartBackupRequest is the argument of Maintenance.StartBackup.
 type StartBackupRequest struct {
+	// Whether to also return `state`, and the `fingerprint` of each file. An incremental backup needs them,
+	// because it does not read every file.
+	Incremental bool `json:"incremental,omitempty"`
 }
 
 // The response of `Maintenance.StartBackup`.
@@ -3716,6 +3736,8 @@ type StartBackupResponse struct {
 	Files []BackupFile `json:"files"`
 	// The ID of the node that has the files.
 	Node int64 `json:"node"`
+	// The state that the files contain. Set only for an incremental backup.
+	State *BackupState `json:"state"`
 }
 
 // StartDeadLetterJobRequest is the argument of DeadLetters.StartJob.

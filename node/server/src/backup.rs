@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 
 use pushrail_api::ClientError;
 use pushrail_api::convert;
+use pushrail_api::v1::BackupState;
 use pushrail_core::keyring::required_keys::key_names_in_use;
 use pushrail_machine::digest::digest;
 use pushrail_machine::query;
@@ -80,12 +81,24 @@ pub(crate) struct Manifest {
     pub(crate) files: Vec<StoredFile>,
 }
 
+/// A backup that has been stored.
+pub(crate) struct StoredBackup {
+    pub(crate) manifest: Manifest,
+    /// The number of bytes that the node sent.
+    pub(crate) fetched_bytes: u64,
+}
+
 /// A file of the node's state, as stored in the backup.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct StoredFile {
     pub(crate) name: String,
     pub(crate) bytes: u64,
+    /// Empty in an incremental generation, where each object ends with its own checksum.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) checksum: String,
+    /// The name of the shared object with the file's content, in an incremental generation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) object: Option<String>,
 }
 
 /// Describes a copy of the cluster's state: its log position, data format, digest, and the keys that decrypt it.
@@ -96,7 +109,8 @@ pub(crate) struct StateSummary {
     pub(crate) format: u32,
     /// The time of the last applied entry.
     pub(crate) time: String,
-    pub(crate) digest: String,
+    /// `None` for an incremental generation, because computing a digest reads every row.
+    pub(crate) digest: Option<String>,
     pub(crate) credential_keys: BTreeSet<String>,
 }
 
@@ -108,9 +122,21 @@ impl StateSummary {
             index: view.applied_index().0,
             format: query::data_format(view)?,
             time: convert::rfc3339(query::cluster_time(view)?),
-            digest: digest(view)?.to_string(),
+            digest: Some(digest(view)?.to_string()),
             credential_keys: key_names_in_use(view)?,
         })
+    }
+
+    /// Converts the description that a node returns for an incremental backup.
+    fn from_proto(state: &BackupState) -> Self {
+        Self {
+            term: state.term,
+            index: state.index,
+            format: state.format,
+            time: convert::rfc3339(convert::moment_of(&state.data_time.unwrap_or_default())),
+            digest: None,
+            credential_keys: state.credential_keys.iter().cloned().collect(),
+        }
     }
 
     /// Formats the names of the keys that a restore needs.
@@ -136,19 +162,29 @@ impl Manifest {
         }
         for file in &manifest.files {
             check_safe_file_name(&file.name)?;
-            check_safe_file_name(&file.checksum)?;
+            if file.object.is_none() || !file.checksum.is_empty() {
+                check_safe_file_name(&file.checksum)?;
+            }
+            if file.object.is_none() && manifest.state.digest.is_none() {
+                return Err(BackupError::Damaged(format!(
+                    "{origin} is damaged: it has no digest"
+                )));
+            }
         }
         Ok(manifest)
     }
 
-    /// Checks that the digest of the state `found` matches the digest that was recorded when the backup was taken.
-    pub(crate) fn check_digest(&self, found: &StateSummary) -> Result<(), BackupError> {
-        if found.digest == self.state.digest {
+    /// Checks that the state `found` has the digest that was recorded for the backup, or else the recorded log index.
+    pub(crate) fn check_state(&self, found: &StateSummary) -> Result<(), BackupError> {
+        let (property, found, expected) = match &self.state.digest {
+            Some(digest) => ("digest", found.digest.clone().unwrap_or_default(), digest.clone()),
+            None => ("log index", found.index.to_string(), self.state.index.to_string()),
+        };
+        if found == expected {
             return Ok(());
         }
         Err(BackupError::Damaged(format!(
-            "the data's digest is {}, but backup.json expects {}",
-            found.digest, self.state.digest
+            "the data's {property} is {found}, but backup.json expects {expected}"
         )))
     }
 }
@@ -160,18 +196,31 @@ fn read_and_verify_checksum(
     origin: &str,
     reader: impl Read,
     map_read_error: impl Fn(io::Error) -> BackupError,
-    mut consume: impl FnMut(&[u8]) -> Result<(), BackupError>,
+    consume: impl FnMut(&[u8]) -> Result<(), BackupError>,
 ) -> Result<(), BackupError> {
+    let found = read_and_hash(Xxh3::new(), reader, map_read_error, consume)?;
+    check_checksum(origin, &found, &file.checksum)
+}
+
+/// Passes all of `reader` to `hash` and to `consume`, and returns the checksum.
+fn read_and_hash(
+    mut hash: Xxh3,
+    reader: impl Read,
+    map_read_error: impl Fn(io::Error) -> BackupError,
+    mut consume: impl FnMut(&[u8]) -> Result<(), BackupError>,
+) -> Result<String, BackupError> {
     let mut reader = BufReader::with_capacity(1 << 20, reader);
-    let mut hash = Xxh3::new();
     while let chunk @ [_, ..] = reader.fill_buf().map_err(&map_read_error)? {
         hash.update(chunk);
         consume(chunk)?;
         let length = chunk.len();
         reader.consume(length);
     }
-    let found = format!("{:032x}", hash.digest128());
-    if found != file.checksum {
+    Ok(format!("{:032x}", hash.digest128()))
+}
+
+fn check_checksum(origin: &str, found: &str, expected: &str) -> Result<(), BackupError> {
+    if found != expected {
         return Err(BackupError::Damaged(format!(
             "{origin} is damaged: its checksum is {found}, which does not match the checksum recorded for the backup"
         )));

@@ -99,9 +99,10 @@ enum ClusterSubcommand {
 Examples:
   pushrail cluster backup --to /var/backups/pushrail
   pushrail cluster backup --to s3://acme-backups/pushrail --keep 14 --recipients-file recipients.txt
+  pushrail cluster backup --to s3://acme-backups/pushrail --keep 14 --incremental
 
 For S3, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION. For a compatible store, also set
-AWS_ENDPOINT_URL. The backup is verified in TMPDIR before it is uploaded, so TMPDIR needs room for a copy.")]
+AWS_ENDPOINT_URL. Without --incremental, the backup is first verified in TMPDIR, which needs room for a copy.")]
     Backup(backup::BackupArgs),
     /// Create the first node of a new cluster from a backup or a stopped node's data directory. This command
     /// contacts no node

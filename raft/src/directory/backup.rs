@@ -3,6 +3,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::path::Path;
 
 use pushrail_machine::store::StoreError;
 
@@ -29,6 +30,11 @@ impl BackupCheckpoint {
         };
         let files = list().map_err(|error| io_error("list the files of a checkpoint".into(), error))?;
         Ok(Self { checkpoint, files })
+    }
+
+    /// Returns the directory that contains the files.
+    pub fn path(&self) -> &Path {
+        self.checkpoint.path()
     }
 
     /// Returns the name and size in bytes of each file.

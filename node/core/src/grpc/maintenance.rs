@@ -2,6 +2,7 @@
 //! states.
 
 mod backups;
+mod incremental;
 mod preview;
 
 use pushrail_api::v1::{self, VerificationOutcome, maintenance_server};
@@ -63,7 +64,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
         let actor = caller::request_actor(&self.operations, &request).map_err(status::from_read_error)?;
         let started = self
             .backups
-            .start(&self.operations)
+            .start(&self.operations, request.into_inner())
             .await
             .map_err(status::from_read_error)?;
         tracing::info!(actor = actor.name, address = actor.address, "backup started");

@@ -138,9 +138,40 @@ class BackupFile(TypedDict):
     """
     The file's size in bytes.
     """
+    fingerprint: str
+    """
+    Identifies the file across backups. Files with the same fingerprint have the same content, but it is not a checksum of the content. Set only for an incremental backup.
+    """
     name: str
     """
     The file's name, without a directory.
+    """
+
+
+class BackupState(TypedDict):
+    """
+    Describes the state in a backup.
+    """
+
+    credential_keys: list[str]
+    """
+    The names of the encryption keys that a restore needs.
+    """
+    data_time: str | None
+    """
+    The time of the last change in the backup.
+    """
+    format: int
+    """
+    The data format.
+    """
+    index: int
+    """
+    The index of that entry.
+    """
+    term: int
+    """
+    The term of the last log entry that the backup includes.
     """
 
 
@@ -2755,6 +2786,11 @@ class StartBackupRequest(TypedDict):
     The request of `Maintenance.StartBackup`.
     """
 
+    incremental: NotRequired[bool]
+    """
+    Whether to also return `state`, and the `fingerprint` of each file. An incremental backup needs them, because it does not read every file.
+    """
+
 
 class StartBackupResponse(TypedDict):
     """
@@ -2776,6 +2812,10 @@ class StartBackupResponse(TypedDict):
     node: int
     """
     The ID of the node that has the files.
+    """
+    state: BackupState | None
+    """
+    The state that the files contain. Set only for an incremental backup.
     """
 
 
@@ -4038,7 +4078,10 @@ class MaintenanceResumeArguments(TypedDict):
 
 
 class MaintenanceStartBackupArguments(TypedDict):
-    pass
+    incremental: NotRequired[bool]
+    """
+    Whether to also return `state`, and the `fingerprint` of each file. An incremental backup needs them, because it does not read every file.
+    """
 
 
 class MaintenanceVerifyArguments(TypedDict):

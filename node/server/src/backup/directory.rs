@@ -108,6 +108,7 @@ impl BackupDir {
                 name: name.to_owned(),
                 bytes,
                 checksum: checksum.to_owned(),
+                object: None,
             })
         });
         Ok(files.collect())
@@ -175,7 +176,7 @@ impl BackupDir {
         for file in &manifest.files {
             self.read_and_verify_file(file, |_| Ok(()))?;
         }
-        manifest.check_digest(&self.scan_and_summarize(&manifest.files)?)
+        manifest.check_state(&self.scan_and_summarize(&manifest.files)?)
     }
 
     /// Copies the files into the new directory `target`, and verifies their checksums.

@@ -3,10 +3,12 @@
 
 #![allow(deprecated, reason = "every implementation of age supports X25519")]
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufRead, Read, Write};
 use std::path::Path;
 
+use age::stream::StreamWriter;
 use age::{DecryptError, Decryptor, Encryptor, Identity, Recipient, x25519};
 use pushrail_api::private;
 
@@ -44,11 +46,22 @@ impl RecipientPublicKeys {
     }
 
     pub(super) fn encrypt(&self, mut plain: impl Read, encrypted: impl Write) -> io::Result<()> {
-        let recipients = self.0.iter().map(|recipient| recipient as &dyn Recipient);
-        let encryptor = Encryptor::with_recipients(recipients).map_err(io::Error::other)?;
-        let mut writer = encryptor.wrap_output(encrypted)?;
+        let mut writer = self.wrap_output(encrypted)?;
         io::copy(&mut plain, &mut writer)?;
         writer.finish().map(drop)
+    }
+
+    /// Returns a writer that encrypts into `encrypted`. The caller must finish it.
+    pub(super) fn wrap_output<W: Write>(&self, encrypted: W) -> io::Result<StreamWriter<W>> {
+        let recipients = self.0.iter().map(|recipient| recipient as &dyn Recipient);
+        Encryptor::with_recipients(recipients)
+            .map_err(io::Error::other)?
+            .wrap_output(encrypted)
+    }
+
+    /// Returns a string that identifies this set of recipients, in whatever order they were given.
+    pub(super) fn canonical_form(&self) -> String {
+        String::from_iter(BTreeSet::from_iter(self.0.iter().map(ToString::to_string)))
     }
 }
 

@@ -67,7 +67,9 @@ impl BackupFetcher<'_> {
                 .map_err(io_error_at(&path))?;
             hash.update(&piece);
             let known = checksum(&piece);
-            if self.fetch_piece(&stored.name, offset, &known).await?.checksum != known {
+            let current = request_piece(self.client, self.backup, &stored.name, offset, &known).await?;
+            self.fetched_bytes += current.data.len() as u64;
+            if current.checksum != known {
                 return Ok(false);
             }
         }
@@ -79,15 +81,8 @@ impl BackupFetcher<'_> {
         let mut local = File::create(&partial).map_err(io_error_at(&partial))?;
         let mut hash = Xxh3::new();
         for offset in piece_offsets(file.bytes) {
-            let piece = self.fetch_piece(&file.name, offset, "").await?;
-            if piece.data.len() as u64 != PIECE_BYTES.min(file.bytes - offset)
-                || checksum(&piece.data) != piece.checksum
-            {
-                return Err(BackupError::Damaged(format!(
-                    "{} was damaged in transfer at byte {offset}",
-                    file.name
-                )));
-            }
+            let piece = fetch_piece(self.client, self.backup, file, offset).await?;
+            self.fetched_bytes += piece.data.len() as u64;
             hash.update(&piece.data);
             local.write_all(&piece.data).map_err(io_error_at(&partial))?;
         }
@@ -96,31 +91,49 @@ impl BackupFetcher<'_> {
             name: file.name.clone(),
             bytes: file.bytes,
             checksum: format!("{:032x}", hash.digest128()),
+            object: None,
         };
         fs::rename(&partial, self.dir.path(&stored)).map_err(io_error_at(&partial))?;
         Ok(stored)
     }
+}
 
-    async fn fetch_piece(
-        &mut self,
-        file: &str,
-        offset: u64,
-        known: &str,
-    ) -> Result<ReadBackupResponse, BackupError> {
-        let request = ReadBackupRequest {
-            backup: self.backup.to_owned(),
-            file: file.to_owned(),
-            offset,
-            known_checksum: known.to_owned(),
-        };
-        let piece = self
-            .client
-            .read_backup(request)
-            .await
-            .map_err(|error| BackupError::Call(error.into()))?;
-        self.fetched_bytes += piece.data.len() as u64;
-        Ok(piece)
+/// Downloads the piece of `file` at `offset`, and verifies it.
+pub(super) async fn fetch_piece(
+    client: &Client,
+    backup: &str,
+    file: &BackupFile,
+    offset: u64,
+) -> Result<ReadBackupResponse, BackupError> {
+    let piece = request_piece(client, backup, &file.name, offset, "").await?;
+    if piece.data.len() as u64 != PIECE_BYTES.min(file.bytes - offset)
+        || checksum(&piece.data) != piece.checksum
+    {
+        return Err(BackupError::Damaged(format!(
+            "{} was damaged in transfer at byte {offset}",
+            file.name
+        )));
     }
+    Ok(piece)
+}
+
+async fn request_piece(
+    client: &Client,
+    backup: &str,
+    file: &str,
+    offset: u64,
+    known: &str,
+) -> Result<ReadBackupResponse, BackupError> {
+    let request = ReadBackupRequest {
+        backup: backup.to_owned(),
+        file: file.to_owned(),
+        offset,
+        known_checksum: known.to_owned(),
+    };
+    client
+        .read_backup(request)
+        .await
+        .map_err(|error| BackupError::Call(error.into()))
 }
 
 fn piece_offsets(bytes: u64) -> impl Iterator<Item = u64> {

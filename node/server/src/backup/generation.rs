@@ -39,6 +39,9 @@ pub(crate) struct Generation {
     /// Whether it has a manifest, which is uploaded last.
     pub(crate) is_complete: bool,
     pub(crate) is_encrypted: bool,
+    pub(crate) is_incremental: bool,
+    /// The node that served it. Only an incremental generation records this.
+    pub(crate) node: Option<u64>,
 }
 
 /// The kinds of objects in a generation.
@@ -89,6 +92,15 @@ pub(crate) fn check_unencrypted_allowed(all: &[Generation]) -> Result<(), Backup
     }
 }
 
+/// Returns the node whose files an incremental backup of `cluster` can reuse: that of the newest complete incremental
+/// generation, or else that of the newest incomplete one.
+pub(crate) fn preferred_node(all: &[Generation], cluster: &str) -> Option<u64> {
+    all.iter()
+        .filter(|generation| generation.node.is_some() && cluster.starts_with(&generation.id.cluster))
+        .max_by_key(|generation| (generation.is_complete, &generation.id))?
+        .node
+}
+
 /// Returns the generations to delete now that `own` is complete. `all` is sorted, oldest first. The result never
 /// includes `own`, which is the only generation known to be good, or a generation of another cluster.
 pub(super) fn obsolete_generations<'a>(
@@ -129,6 +141,21 @@ pub(super) fn parse_object_key(key: &str) -> Option<(GenerationId, ObjectKind)> 
         (!file.contains('/') && is_hex(checksum, 32)).then_some(ObjectKind::File)?
     };
     Some((id.parse().ok()?, kind))
+}
+
+impl Generation {
+    /// Returns a generation of which no object has been listed yet.
+    pub(super) fn new(id: GenerationId) -> Self {
+        Self {
+            id,
+            bytes: 0,
+            written_unix_seconds: 0,
+            is_complete: false,
+            is_encrypted: false,
+            is_incremental: false,
+            node: None,
+        }
+    }
 }
 
 impl GenerationId {
@@ -180,6 +207,7 @@ impl fmt::Display for GenerationId {
     }
 }
 
-fn is_hex(text: &str, digits: usize) -> bool {
+/// Whether `text` consists of this many lowercase hexadecimal digits.
+pub(super) fn is_hex(text: &str, digits: usize) -> bool {
     text.len() == digits && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }

@@ -1,5 +1,5 @@
 //! `pushrail cluster backup`: copies the state of a running cluster into a local directory and verifies the copy. A
-//! backup to S3 does the same in a temporary directory, and then uploads it.
+//! backup to S3 does the same in a temporary directory, and then uploads it, unless it is incremental.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -20,16 +20,20 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::backup::directory::BackupDir;
 use crate::backup::encryption::RecipientPublicKeys;
 use crate::backup::fetch::fetch_files;
-use crate::backup::generation::{GenerationId, check_unencrypted_allowed};
+use crate::backup::generation::{Generation, GenerationId, check_unencrypted_allowed, preferred_node};
 use crate::backup::s3::address::S3Address;
 use crate::backup::s3::bucket::BucketClient;
-use crate::backup::s3::upload::{prune_old_generations, upload};
+use crate::backup::s3::incremental::IncrementalUpload;
+use crate::backup::s3::prune::prune_old_generations;
+use crate::backup::s3::upload::upload;
 use crate::backup::scratch::ScratchDir;
-use crate::backup::{BackupError, Manifest, VERSION};
+use crate::backup::{BackupError, Manifest, StoredBackup, VERSION};
 
 /// The timeout of each API call of a backup. It is long because the first call waits for the node to flush its state to
 /// disk.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// The same timeout for an incremental backup, whose first call also inspects each file of a state that may be huge.
+const INCREMENTAL_CALL_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 #[derive(Debug, Args)]
 pub(super) struct BackupArgs {
@@ -41,18 +45,16 @@ pub(super) struct BackupArgs {
     /// this flag, all are kept
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1000))]
     keep: Option<u16>,
+    /// Upload only the files that are not in S3 yet, without a local copy. Generations then share objects, and their
+    /// rows are verified only by a restore
+    #[arg(long)]
+    incremental: bool,
     /// Encrypt the backup in S3 to this age recipient (public key). Repeat the flag for more recipients
     #[arg(long, value_name = "KEY")]
     recipient: Vec<String>,
     /// Encrypt the backup in S3 to the age recipients in this file, one per line
     #[arg(long, value_name = "PATH")]
     recipients_file: Option<PathBuf>,
-}
-
-/// A backup that has been stored.
-struct StoredBackup {
-    manifest: Manifest,
-    fetched_bytes: u64,
 }
 
 pub(super) async fn run(session: &Session, args: BackupArgs) -> Result<(), CliError> {
@@ -68,9 +70,15 @@ pub(super) async fn run(session: &Session, args: BackupArgs) -> Result<(), CliEr
             "--keep, --recipient and --recipients-file apply only to s3://BUCKET/PREFIX, but --to is a directory",
         ));
     }
+    if args.incremental {
+        return Err(CliError::usage(
+            action,
+            "--incremental applies only to s3://BUCKET/PREFIX; a backup to a directory always reuses unchanged files",
+        ));
+    }
     let (client, started) = start_backup(session, &action).await?;
     let stored = store_backup(&client, &started, &args.to).await;
-    finish_backup(session, started, stored.is_ok()).await;
+    finish_backup(&session.client, started, stored.is_ok()).await;
     let (stored, _) = stored.map_err(|error| to_cli_error(action, &error))?;
     stored.print_summary(session, &args, None)
 }
@@ -94,9 +102,27 @@ async fn back_up_to_bucket(
     // Systemd and Kubernetes stop a job with this signal. Its default action would leave the unencrypted copy behind.
     let mut terminate = signal(SignalKind::terminate())
         .map_err(|error| CliError::new("listen for signals", error.to_string()))?;
-    let (client, started) = start_backup(session, action).await?;
+    let (client, started) = if args.incremental {
+        Box::pin(start_incremental_backup(session, &earlier, action)).await?
+    } else {
+        start_backup(session, action).await?
+    };
     let id = GenerationId::next_after(&earlier, &started.cluster);
     let copy_and_upload = async {
+        if args.incremental {
+            session.print_note(&format!(
+                "uploading the new files of node {} as generation {id}",
+                started.node
+            ));
+            let upload = IncrementalUpload {
+                client: &client,
+                started: &started,
+                bucket: &bucket,
+                id: &id,
+                recipients: recipients.as_ref(),
+            };
+            return Box::pin(upload.run()).await;
+        }
         let sizes = || started.files.iter().map(|file| file.bytes);
         // One file at a time also exists in encrypted form.
         let scratch = ScratchDir::create(sizes().sum::<u64>() + sizes().max().unwrap_or_default())?;
@@ -109,7 +135,7 @@ async fn back_up_to_bucket(
         stored = Box::pin(copy_and_upload) => stored.map_err(fail),
         _ = terminate.recv() => Err(CliError::new(action, "the command was terminated")),
     };
-    finish_backup(session, started, stored.is_ok()).await;
+    finish_backup(&client, started, stored.is_ok()).await;
     stored?.print_summary(session, args, Some(&id))?;
     let pruned = prune_old_generations(&bucket, &id, args.keep.map_or(usize::MAX, usize::from)).await;
     let deleted = pruned.map_err(|error| {
@@ -126,7 +152,7 @@ async fn start_backup(session: &Session, action: &str) -> Result<(Client, StartB
     open_files::raise_limit();
     let client = session.client.waiting(CALL_TIMEOUT);
     let started = client
-        .start_backup(StartBackupRequest {})
+        .start_backup(StartBackupRequest::default())
         .await
         .with_action(|| action.to_owned())?;
     let bytes: u64 = started.files.iter().map(|file| file.bytes).sum();
@@ -138,13 +164,51 @@ async fn start_backup(session: &Session, action: &str) -> Result<(Client, StartB
     Ok((client, started))
 }
 
-async fn finish_backup(session: &Session, started: StartBackupResponse, stored: bool) {
+/// Starts a backup on the node whose files are in the bucket already, or on another node if that one is unavailable.
+async fn start_incremental_backup(
+    session: &Session,
+    earlier: &[Generation],
+    action: &str,
+) -> Result<(Client, StartBackupResponse), CliError> {
+    let request = StartBackupRequest { incremental: true };
+    let client = session.client.waiting(INCREMENTAL_CALL_TIMEOUT);
+    let started = client
+        .start_backup(request)
+        .await
+        .with_action(|| action.to_owned())?;
+    let Some(node) = preferred_node(earlier, &started.cluster).filter(|node| *node != started.node) else {
+        return Ok((client, started));
+    };
+    // The role `backup` cannot look up a node's address, so try each address in turn.
+    finish_backup(&client, started, false).await;
+    for other in client.others() {
+        match other.start_backup(request).await {
+            Ok(started) if started.node == node => return Ok((other, started)),
+            Ok(started) => finish_backup(&other, started, false).await,
+            Err(_) => {}
+        }
+    }
+    let started = client
+        .start_backup(request)
+        .await
+        .with_action(|| action.to_owned())?;
+    if started.node != node {
+        session.warn(&format!(
+            "warning: node {node} served the previous backup, but is unavailable or not in --server. Node {} has \
+             different files, so this backup may upload all data",
+            started.node
+        ));
+    }
+    Ok((client, started))
+}
+
+async fn finish_backup(client: &Client, started: StartBackupResponse, stored: bool) {
     let request = FinishBackupRequest {
         backup: started.backup,
         stored,
     };
     // Ignore errors. If this call fails, the node still deletes its temporary backup files after a minute.
-    session.client.finish_backup(request).await.ok();
+    client.finish_backup(request).await.ok();
 }
 
 async fn store_backup(
@@ -186,7 +250,14 @@ impl StoredBackup {
         let bytes: u64 = manifest.files.iter().map(|file| file.bytes).sum();
         let mut lines = vec![
             ("cluster", manifest.cluster.clone()),
-            ("verified up to", format!("index {}, {}", state.index, state.time)),
+            (
+                if args.incremental {
+                    "up to"
+                } else {
+                    "verified up to"
+                },
+                format!("index {}, {}", state.index, state.time),
+            ),
             ("data format", state.format.to_string()),
             (
                 "size",
@@ -216,6 +287,7 @@ impl StoredBackup {
             lines.push(("encrypted", if is_encrypted { "yes" } else { "no" }.to_owned()));
             json["generation"] = id.to_string().into();
             json["encrypted"] = is_encrypted.into();
+            json["incremental"] = args.incremental.into();
         }
         session.print_output(&CommandOutput {
             text: format_pairs(&lines),

@@ -196,6 +196,7 @@ impl RestoreArgs {
                 "bytes": generation.bytes,
                 "encrypted": generation.is_encrypted,
                 "complete": generation.is_complete,
+                "incremental": generation.is_incremental,
             })
         });
         let complete = all.iter().filter(|generation| generation.is_complete);
@@ -248,7 +249,7 @@ impl RestoreArgs {
         self.missing_keys(keyring, &manifest.state)?;
         download.fetch_files(&manifest).await.map_err(failed)?;
         let (source, state) = self.read_state(restore)?;
-        manifest.check_digest(&state).map_err(failed)?;
+        manifest.check_state(&state).map_err(failed)?;
         Ok((source, state))
     }
 
@@ -276,7 +277,7 @@ impl RestoreArgs {
         self.missing_keys(keyring, &manifest.state)?;
         dir.copy_to(&manifest, &restore.state_path()).map_err(failed)?;
         let (source, state) = self.read_state(restore)?;
-        manifest.check_digest(&state).map_err(failed)?;
+        manifest.check_state(&state).map_err(failed)?;
         Ok((source, state))
     }
 

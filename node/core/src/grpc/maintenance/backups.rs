@@ -16,6 +16,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
+use crate::grpc::maintenance::incremental;
 use crate::metrics::BACKUP_TIMESTAMP_SECONDS;
 use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, ObjectType};
@@ -51,6 +52,7 @@ impl ActiveBackups {
     pub(super) async fn start(
         &self,
         operations: &ApiOperations,
+        request: v1::StartBackupRequest,
     ) -> Result<v1::StartBackupResponse, ApiError> {
         let permit = Arc::clone(&self.permits)
             .try_acquire_owned()
@@ -70,8 +72,12 @@ impl ActiveBackups {
             .files()
             .iter()
             .cloned()
-            .map(|(name, bytes)| v1::BackupFile { name, bytes });
-        let started = v1::StartBackupResponse {
+            .map(|(name, bytes)| v1::BackupFile {
+                name,
+                bytes,
+                fingerprint: String::new(),
+            });
+        let mut started = v1::StartBackupResponse {
             backup: format!("{:032x}", rand::random::<u128>()),
             cluster: format!(
                 "{:032x}",
@@ -79,7 +85,13 @@ impl ActiveBackups {
             ),
             node: operations.replica().node_id().0,
             files: files.collect(),
+            state: None,
         };
+        if request.incremental {
+            let source = Arc::clone(&source);
+            let described = spawn_blocking(move || incremental::describe_checkpoint(source.path(), started));
+            started = propagate_panic(described.await).ok_or(ApiError::Stopping)??;
+        }
         let (reads, mut was_read) = watch::channel(());
         let this = self.clone();
         let id = started.backup.clone();

@@ -1819,8 +1819,23 @@ export interface components {
         BackupFile: {
             /** @description The file's size in bytes. */
             bytes: number;
+            /** @description Identifies the file across backups. Files with the same fingerprint have the same content, but it is not a checksum of the content. Set only for an incremental backup. */
+            fingerprint: string;
             /** @description The file's name, without a directory. */
             name: string;
+        };
+        /** @description Describes the state in a backup. */
+        BackupState: {
+            /** @description The names of the encryption keys that a restore needs. */
+            credential_keys: string[];
+            /** @description The time of the last change in the backup. */
+            data_time: string | null;
+            /** @description The data format. */
+            format: number;
+            /** @description The index of that entry. */
+            index: number;
+            /** @description The term of the last log entry that the backup includes. */
+            term: number;
         };
         /** @description The request of `DeadLetters.CancelJob`. */
         CancelDeadLetterJobRequest: {
@@ -4463,7 +4478,10 @@ export interface components {
             text: string;
         };
         /** @description The request of `Maintenance.StartBackup`. */
-        StartBackupRequest: Record<string, unknown>;
+        StartBackupRequest: {
+            /** @description Whether to also return `state`, and the `fingerprint` of each file. An incremental backup needs them, because it does not read every file. */
+            incremental?: boolean;
+        };
         /** @description The response of `Maintenance.StartBackup`. */
         StartBackupResponse: {
             /** @description The backup's ID. */
@@ -4474,6 +4492,8 @@ export interface components {
             files: components["schemas"]["BackupFile"][];
             /** @description The ID of the node that has the files. */
             node: number;
+            /** @description The state that the files contain. Set only for an incremental backup. */
+            state: components["schemas"]["BackupState"] | null;
         };
         /** @description The request of `DeadLetters.StartJob`. */
         StartDeadLetterJobRequest: {

@@ -18,6 +18,8 @@ fn complete_generation(number: u32) -> Generation {
         written_unix_seconds: 100 * HOUR,
         is_complete: true,
         is_encrypted: false,
+        is_incremental: false,
+        node: None,
     }
 }
 

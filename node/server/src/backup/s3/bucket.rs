@@ -5,9 +5,10 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read, Write as _};
+use std::pin::pin;
 
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use object_store::aws::AmazonS3;
 use object_store::path::Path as Key;
 use object_store::{ObjectMeta, ObjectStore as _, ObjectStoreExt as _};
@@ -15,16 +16,23 @@ use object_store::{ObjectMeta, ObjectStore as _, ObjectStoreExt as _};
 use crate::backup::BackupError;
 use crate::backup::generation::{ENCRYPTED_SUFFIX, Generation, GenerationId, ObjectKind, parse_object_key};
 use crate::backup::s3::address::S3Address;
+use crate::backup::s3::catalog::Catalog;
 use crate::backup::s3::failure::explain_error;
 use crate::backup::s3::settings::AwsSettings;
 
-/// The folder below the prefix that contains all generations. With it, a listing skips the bucket's other content.
+/// The folder below the prefix that contains the full generations. With it, a listing skips the bucket's other content.
 const GENERATIONS: &str = "generations";
+/// The folder below the prefix that contains the incremental generations and their objects. Version 0.2.0 ignores it.
+const INCREMENTAL: &str = "incremental";
 /// The size of a part. S3 requires at least 5 MiB, and allows 10,000 parts for an object.
-const PART_BYTES: u64 = 8 << 20;
+pub(super) const PART_BYTES: u64 = 8 << 20;
 const PARTS_IN_FLIGHT: usize = 4;
-/// The maximum number of objects in a listing. It is enough for 1,000 generations of 100 GB each.
+/// The maximum number of objects in a listing that is kept in memory. A state of 2 TB has under 200,000 files.
 const OBJECTS_MAX: usize = 2_000_000;
+/// The maximum number of objects in all full generations, of which only totals are kept in memory.
+const TOTAL_OBJECTS_MAX: usize = 100 * OBJECTS_MAX;
+/// The maximum size of a manifest, in which a file takes under 256 bytes.
+pub(super) const MANIFEST_BYTES_MAX: u64 = 512 << 20;
 
 /// A client for the backups below one prefix of a bucket.
 pub(crate) struct BucketClient {
@@ -44,17 +52,11 @@ impl BucketClient {
         })
     }
 
-    /// Lists all generations, including incomplete ones, oldest first.
+    /// Lists the generations of both kinds, including incomplete ones, oldest first.
     pub(crate) async fn list_generations(&self) -> Result<Vec<Generation>, BackupError> {
         let mut all = BTreeMap::new();
         let add = |id: GenerationId, kind, object: ObjectMeta| {
-            let generation = all.entry(id.clone()).or_insert(Generation {
-                id,
-                bytes: 0,
-                written_unix_seconds: 0,
-                is_complete: false,
-                is_encrypted: false,
-            });
+            let generation = all.entry(id.clone()).or_insert_with(|| Generation::new(id));
             generation.bytes = generation.bytes.saturating_add(object.size);
             generation.written_unix_seconds = object
                 .last_modified
@@ -63,39 +65,66 @@ impl BucketClient {
             generation.is_complete |= kind == ObjectKind::Manifest;
             generation.is_encrypted |= object.location.as_ref().ends_with(ENCRYPTED_SUFFIX);
         };
-        self.for_each_object(&self.root_prefix(), add).await?;
+        self.for_each_object(&self.root_prefix(), TOTAL_OBJECTS_MAX, add)
+            .await?;
+        // Each incremental generation replaces its placeholder.
+        for generation in self.list_catalog().await?.generations() {
+            all.insert(generation.id.clone(), generation);
+        }
         Ok(all.into_values().collect())
     }
 
-    /// Returns the key and size of each object of a generation.
+    /// Lists the incremental generations and their shared objects.
+    pub(super) async fn list_catalog(&self) -> Result<Catalog, BackupError> {
+        let folder = self.address.prefix.clone().join(INCREMENTAL);
+        let root = format!("{folder}/");
+        let mut catalog = Catalog::default();
+        let add = |object: ObjectMeta| {
+            if let Some(name) = object.location.as_ref().strip_prefix(&root) {
+                catalog.add(name, object.size, object.last_modified.timestamp());
+            }
+        };
+        self.list(&folder, OBJECTS_MAX, add).await?;
+        Ok(catalog)
+    }
+
+    /// Returns the key and size of each object of a full generation.
     pub(super) async fn object_sizes(&self, id: &GenerationId) -> Result<BTreeMap<Key, u64>, BackupError> {
         let mut sizes = BTreeMap::new();
         let add = |_, _, object: ObjectMeta| {
             sizes.insert(object.location, object.size);
         };
-        self.for_each_object(&self.generation_prefix(id), add).await?;
+        self.for_each_object(&self.generation_prefix(id), OBJECTS_MAX, add)
+            .await?;
         Ok(sizes)
     }
 
-    /// Uploads the first `bytes` of `file`. The store checks the SHA-256 hash of each request, which is signed.
-    pub(super) async fn put(&self, key: &Key, file: &File, bytes: u64) -> Result<(), BackupError> {
-        let failed = |error| explain_error(&format!("upload {key}"), &error);
-        let next_part = || {
-            let mut part = Vec::new();
-            let read = file.take(PART_BYTES).read_to_end(&mut part);
-            read.map(|_| part).map_err(local_io_error(key))
-        };
-        if bytes <= PART_BYTES {
-            return self
-                .store
-                .put(key, next_part()?.into())
-                .await
-                .map(drop)
-                .map_err(failed);
-        }
-        let mut upload = self.store.put_multipart(key).await.map_err(failed)?;
+    /// Uploads the first `bytes` of `content`.
+    pub(super) async fn put(&self, key: &Key, mut content: impl Read, bytes: u64) -> Result<(), BackupError> {
         let parts = stream::iter(0..bytes.div_ceil(PART_BYTES)).map(|_| {
-            let sending = next_part().map(|part| upload.put_part(part.into()));
+            let mut part = Vec::new();
+            let read = content.by_ref().take(PART_BYTES).read_to_end(&mut part);
+            read.map(|_| part).map_err(local_io_error(key))
+        });
+        self.put_parts(key, parts).await
+    }
+
+    /// Uploads an object whose parts, except for the last, have `PART_BYTES`. If `parts` fails, no object is created.
+    /// The store checks the SHA-256 hash of each request, which is signed.
+    pub(super) async fn put_parts(
+        &self,
+        key: &Key,
+        parts: impl Stream<Item = Result<Vec<u8>, BackupError>>,
+    ) -> Result<(), BackupError> {
+        let failed = |error| explain_error(&format!("upload {key}"), &error);
+        let mut parts = pin!(parts.fuse());
+        let first = parts.try_next().await?.unwrap_or_default();
+        let Some(second) = parts.try_next().await? else {
+            return self.store.put(key, first.into()).await.map(drop).map_err(failed);
+        };
+        let mut upload = self.store.put_multipart(key).await.map_err(failed)?;
+        let parts = stream::iter([Ok(first), Ok(second)]).chain(parts).map(|part| {
+            let sending = part.map(|part| upload.put_part(part.into()));
             async move { sending?.await.map_err(failed) }
         });
         let mut outcome: Result<(), BackupError> =
@@ -124,7 +153,7 @@ impl BucketClient {
         Ok(())
     }
 
-    /// Deletes a generation.
+    /// Deletes a full generation, or the placeholder of an incremental one.
     pub(super) async fn delete_generation(&self, id: &GenerationId) -> Result<(), BackupError> {
         let mut manifests = Vec::new();
         let mut files = Vec::new();
@@ -132,23 +161,45 @@ impl BucketClient {
             ObjectKind::Manifest => manifests.push(object.location),
             ObjectKind::File => files.push(object.location),
         };
-        self.for_each_object(&self.generation_prefix(id), add).await?;
+        self.for_each_object(&self.generation_prefix(id), OBJECTS_MAX, add)
+            .await?;
         // Order: delete the manifest first, so that a partly deleted generation does not look complete.
         for keys in [manifests, files] {
-            let mut deleted = self.store.delete_stream(stream::iter(keys).map(Ok).boxed());
-            while let Some(outcome) = deleted.next().await {
-                // A concurrent backup may have deleted the object.
-                if let Err(error) = outcome
-                    && !matches!(error, object_store::Error::NotFound { .. })
-                {
-                    return Err(explain_error(&format!("delete generation {id}"), &error));
-                }
+            self.delete(&format!("generation {id}"), keys).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the objects with these names in the catalog. `subject` describes them in error messages.
+    pub(super) async fn delete_from_catalog(
+        &self,
+        subject: &str,
+        names: impl IntoIterator<Item = impl AsRef<str>>,
+    ) -> Result<(), BackupError> {
+        let keys = names.into_iter().map(|name| self.catalog_key(name.as_ref()));
+        self.delete(subject, keys.collect()).await
+    }
+
+    async fn delete(&self, subject: &str, keys: Vec<Key>) -> Result<(), BackupError> {
+        let mut deleted = self.store.delete_stream(stream::iter(keys).map(Ok).boxed());
+        while let Some(outcome) = deleted.next().await {
+            // A concurrent backup may have deleted the object.
+            if let Err(error) = outcome
+                && !matches!(error, object_store::Error::NotFound { .. })
+            {
+                return Err(explain_error(&format!("delete {subject}"), &error));
             }
         }
         Ok(())
     }
 
-    /// Returns the common prefix of a generation's objects.
+    /// Returns the key of the object or folder with this name in the catalog.
+    pub(super) fn catalog_key(&self, name: &str) -> Key {
+        name.split('/')
+            .fold(self.address.prefix.clone().join(INCREMENTAL), Key::join)
+    }
+
+    /// Returns the common prefix of a full generation's objects.
     pub(super) fn generation_prefix(&self, id: &GenerationId) -> Key {
         self.root_prefix().join(id.to_string())
     }
@@ -160,25 +211,34 @@ impl BucketClient {
     async fn for_each_object(
         &self,
         folder: &Key,
+        objects_max: usize,
         mut add: impl FnMut(GenerationId, ObjectKind, ObjectMeta),
     ) -> Result<(), BackupError> {
         let root = format!("{}/", self.root_prefix());
+        let add_if_known = |object: ObjectMeta| {
+            let name = object.location.as_ref().strip_prefix(&root);
+            if let Some((id, kind)) = name.and_then(parse_object_key) {
+                add(id, kind, object);
+            }
+        };
+        self.list(folder, objects_max, add_if_known).await
+    }
+
+    async fn list(
+        &self,
+        folder: &Key,
+        objects_max: usize,
+        mut add: impl FnMut(ObjectMeta),
+    ) -> Result<(), BackupError> {
         let mut objects = self.store.list(Some(folder)).enumerate();
         while let Some((count, object)) = objects.next().await {
             let object = object.map_err(|error| explain_error("list the backups", &error))?;
-            if count == OBJECTS_MAX {
+            if count == objects_max {
                 return Err(BackupError::UnusableDirectory(format!(
-                    "{folder} has more than {OBJECTS_MAX} objects; delete old generations, or use another prefix"
+                    "{folder} has more than {objects_max} objects; delete old generations, or use another prefix"
                 )));
             }
-            if let Some((id, kind)) = object
-                .location
-                .as_ref()
-                .strip_prefix(&root)
-                .and_then(parse_object_key)
-            {
-                add(id, kind, object);
-            }
+            add(object);
         }
         Ok(())
     }

@@ -10,12 +10,11 @@ use object_store::path::Path as Key;
 
 use crate::backup::encryption::{DecryptionKeys, HEADER_BYTES_MAX};
 use crate::backup::generation::Generation;
-use crate::backup::s3::bucket::{BucketClient, local_io_error};
+use crate::backup::s3::bucket::{BucketClient, MANIFEST_BYTES_MAX, local_io_error};
+use crate::backup::s3::catalog::generation_folder;
 use crate::backup::s3::keys::ObjectKeys;
+use crate::backup::s3::shared_object;
 use crate::backup::{BackupError, Manifest, io_error_at, read_and_verify_checksum};
-
-/// The maximum size of a manifest, which is enough for 100,000 files.
-const MANIFEST_BYTES_MAX: u64 = 16 << 20;
 
 /// A generation that is being restored.
 pub(crate) struct GenerationDownload<'a> {
@@ -44,11 +43,20 @@ impl<'a> GenerationDownload<'a> {
             }));
         }
         fs::create_dir(target).map_err(io_error_at(target))?;
+        let (folder, sizes) = if generation.is_incremental {
+            let catalog = bucket.list_catalog().await?;
+            let sizes = catalog
+                .sizes_for_restore(id)
+                .map(|(name, bytes)| (bucket.catalog_key(&name), bytes));
+            (bucket.catalog_key(&generation_folder(id)), sizes.collect())
+        } else {
+            (bucket.generation_prefix(id), bucket.object_sizes(id).await?)
+        };
         Ok(Self {
             bucket,
             identities,
-            keys: ObjectKeys::new(bucket.generation_prefix(id), generation.is_encrypted),
-            sizes: bucket.object_sizes(id).await?,
+            keys: ObjectKeys::new(folder, generation.is_encrypted),
+            sizes,
             target,
         })
     }
@@ -64,12 +72,18 @@ impl<'a> GenerationDownload<'a> {
     /// Writes the state's files, and verifies their checksums.
     pub(crate) async fn fetch_files(&self, manifest: &Manifest) -> Result<(), BackupError> {
         for file in &manifest.files {
-            let key = self.keys.file_key(file);
+            let key = match &file.object {
+                Some(name) => self.bucket.catalog_key(name),
+                None => self.keys.file_key(file),
+            };
             let path = self.target.join(&file.name);
             let reader = self.download_and_open_object(&key, file.bytes).await?;
             let mut copy = File::create_new(&path).map_err(io_error_at(&path))?;
             let write = |chunk: &[u8]| copy.write_all(chunk).map_err(io_error_at(&path));
-            read_and_verify_checksum(file, key.as_ref(), reader, unreadable_error(&key), write)?;
+            match &file.object {
+                Some(name) => shared_object::decode(name, file.bytes, reader, write)?,
+                None => read_and_verify_checksum(file, key.as_ref(), reader, unreadable_error(&key), write)?,
+            }
             copy.sync_all().map_err(io_error_at(&path))?;
         }
         File::open(self.target)
@@ -86,7 +100,7 @@ impl<'a> GenerationDownload<'a> {
         let Some(&bytes) = self.sizes.get(key) else {
             return Err(BackupError::Damaged(format!("{key} is missing")));
         };
-        // Encryption adds a header, and 16 bytes for every 64 KiB.
+        // Encryption adds a header, and 16 bytes for every 64 KiB. The room for the header also covers a checksum.
         let bytes_max = plain_bytes_max.saturating_add(plain_bytes_max / 4096 + HEADER_BYTES_MAX as u64);
         if bytes > bytes_max {
             return Err(BackupError::Damaged(format!(

@@ -1,14 +1,14 @@
-//! Uploads a verified backup directory as a new generation, and deletes the generations that are no longer needed.
+//! Uploads a verified backup directory as a new full generation.
 
 use std::fs::File;
-use std::io::{self, Seek as _, Write as _};
+use std::io::{self, Seek as _};
 
 use object_store::path::Path as Key;
 
 use crate::backup::directory::BackupDir;
 use crate::backup::encryption::RecipientPublicKeys;
-use crate::backup::generation::{GenerationId, obsolete_generations};
-use crate::backup::s3::bucket::{BucketClient, local_io_error};
+use crate::backup::generation::GenerationId;
+use crate::backup::s3::bucket::{BucketClient, MANIFEST_BYTES_MAX, local_io_error};
 use crate::backup::s3::keys::ObjectKeys;
 use crate::backup::{BackupError, Manifest, io_error_at};
 
@@ -36,30 +36,29 @@ pub(crate) async fn upload(
             "{key} was uploaded with {bytes} bytes, but the store does not list it with that size"
         )));
     }
-    let key = keys.manifest_key();
-    let write = || -> io::Result<File> {
-        let mut file = tempfile::tempfile()?;
-        file.write_all(&serde_json::to_vec_pretty(manifest)?)?;
-        file.rewind()?;
-        Ok(file)
-    };
-    let plain = write().map_err(local_io_error(&key))?;
-    upload_file(bucket, &key, plain, recipients).await.map(drop)
+    upload_manifest(bucket, &keys.manifest_key(), manifest, recipients).await
 }
 
-/// Deletes old and abandoned generations of the cluster that uploaded `own`, and returns their IDs.
-pub(crate) async fn prune_old_generations(
+/// Uploads a manifest, which marks its generation as complete. Fails if a restore would reject it as too large.
+pub(super) async fn upload_manifest(
     bucket: &BucketClient,
-    own: &GenerationId,
-    keep: usize,
-) -> Result<Vec<String>, BackupError> {
-    let all = bucket.list_generations().await?;
-    let mut deleted = Vec::new();
-    for id in obsolete_generations(&all, own, keep) {
-        bucket.delete_generation(id).await?;
-        deleted.push(id.to_string());
+    key: &Key,
+    manifest: &Manifest,
+    recipients: Option<&RecipientPublicKeys>,
+) -> Result<(), BackupError> {
+    let mut content = serde_json::to_vec_pretty(manifest).expect("a manifest is valid JSON");
+    if content.len() as u64 > MANIFEST_BYTES_MAX {
+        return Err(BackupError::UnusableDirectory(format!(
+            "the node has too many files: their manifest exceeds {MANIFEST_BYTES_MAX} bytes"
+        )));
     }
-    Ok(deleted)
+    if let Some(recipients) = recipients {
+        let plain = std::mem::take(&mut content);
+        recipients
+            .encrypt(plain.as_slice(), &mut content)
+            .map_err(local_io_error(key))?;
+    }
+    bucket.put(key, content.as_slice(), content.len() as u64).await
 }
 
 /// Uploads one file, encrypted if there are recipients. Returns the size of the object.
