@@ -54,6 +54,11 @@ def check_values() -> None:
         assert "ephemeral-storage" not in spec["containers"][0]["resources"]["requests"]
         claim = render(backup=backup, storage={"size": "2Ti"})["PersistentVolumeClaim/backup-scratch"]
         assert claim["spec"]["resources"]["requests"] == {"storage": "2Ti"}
+    with step("incremental backups reserve no scratch space"):
+        incremental = {"s3": {**backup["s3"], "incremental": True}}
+        (container,) = pods(backup=incremental)["backup"]["spec"]["containers"]
+        assert "--incremental" in container["args"] and "ephemeral-storage" not in container["resources"]["requests"]
+        assert "PersistentVolumeClaim/backup-scratch" not in render(backup=incremental)
     with step("the chart's alerts fire only for its own cluster"):
         objects = render(serviceMonitor={"enabled": True}, prometheusRule={"enabled": True})
         job = objects["ServiceMonitor/pushrail"]["spec"]["endpoints"][0]["relabelings"][0]["replacement"]

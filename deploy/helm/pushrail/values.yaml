@@ -88,6 +88,9 @@ backup:
     url: ""
     # The number of backups to keep.
     keep: 24
+    # Uploads only new files, and needs no scratch space. Backups then share objects, so the bucket must not have a
+    # lifecycle rule that expires objects by age.
+    incremental: false
     # The age public keys to which backups are encrypted. By default, Pushrail does not encrypt them.
     recipients: []
     # Space on the machine's own disk for one temporary copy of a node's data.

@@ -1,7 +1,11 @@
 {{- $s3 := .Values.backup.s3 -}}
-{{- $scratchVolume := and $s3.url ($s3.scratchVolume).enabled -}}
+{{- $needsScratch := and $s3.url (not $s3.incremental) -}}
+{{- $scratchVolume := and $needsScratch ($s3.scratchVolume).enabled -}}
 {{- if and $s3.recipients (not $s3.url) }}
   {{- fail "backup.s3.recipients needs backup.s3.url, because backups on a volume are not encrypted" }}
+{{- end }}
+{{- if and $s3.incremental (not $s3.url) }}
+  {{- fail "backup.s3.incremental needs backup.s3.url; backups on a volume always reuse unchanged files" }}
 {{- end }}
 {{- if .Values.backup.enabled -}}
 apiVersion: batch/v1
@@ -37,13 +41,16 @@ spec:
                 - backup
                 - {{ print "--to=" $s3.url | quote }}
                 - --keep={{ int $s3.keep }}
+                {{- if $s3.incremental }}
+                - --incremental
+                {{- end }}
                 {{- range $s3.recipients }}
                 - {{ print "--recipient=" . | quote }}
                 {{- end }}
               envFrom:
                 - secretRef: {name: pushrail-s3, optional: true}
               resources:
-                requests: {cpu: 100m, memory: 256Mi{{ if not $scratchVolume }}, ephemeral-storage: {{ $s3.scratchSize }}{{ end }}}
+                requests: {cpu: 100m, memory: 256Mi{{ if and $needsScratch (not $scratchVolume) }}, ephemeral-storage: {{ $s3.scratchSize }}{{ end }}}
               {{- else }}
               # Each run transfers only what has changed, and replaces the previous backup.
               args: [backup, --to=/backups/latest]
