@@ -45,6 +45,8 @@ pub const OLDEST_PENDING_AGE_SECONDS: &str = "pushrail_oldest_pending_age_second
 pub const DEAD_LETTERS: &str = "pushrail_dead_letters";
 /// Items that the leader deleted because their retention period ended, by `what`.
 pub const RETENTION_DROPPED_TOTAL: &str = "pushrail_retention_dropped_total";
+/// How late the leader's hourly deletion of expired data is.
+pub const RETENTION_OVERDUE_SECONDS: &str = "pushrail_retention_overdue_seconds";
 /// Attempts in flight on this node.
 pub const ATTEMPTS_IN_FLIGHT: &str = "pushrail_attempts_in_flight";
 /// Deliveries started on this node whose attempt is not recorded yet.
@@ -186,6 +188,7 @@ fn init_counters_to_zero() {
             metrics::counter!(metric.name).absolute(0);
         }
     }
+    metrics::gauge!(RETENTION_OVERDUE_SECONDS).set(0);
     metrics::gauge!(BACKUP_TIMESTAMP_SECONDS).set(0);
     // Logging starts before the metrics do, so initialize this counter with the number of log lines that have already
     // been dropped.

@@ -2,8 +2,8 @@
 //! (`settings`).
 //!
 //! Retention runs once per hour on the state's clock. It also runs when a node becomes the leader, and repeatedly while
-//! the cluster is low on disk space. Each step queries the state for expired rows and proposes small commands one at a
-//! time, so that other entries can be applied in between. Retention writes nothing if no rows have expired.
+//! the cluster is low on disk space. Each step queries the state for expired rows and proposes a few small commands at
+//! a time, so that other entries can be applied in between. Retention writes nothing if no rows have expired.
 
 mod auto_disable;
 mod buckets;
@@ -15,6 +15,7 @@ mod event_keys;
 mod events;
 mod expunges;
 pub(crate) mod jobs;
+mod overdue;
 mod removals;
 mod requests;
 mod retained;
@@ -39,6 +40,7 @@ use crate::keyring::Keyring;
 use crate::metrics::RETENTION_DROPPED_TOTAL;
 use crate::telemetry::error_chain;
 use crate::upkeep::disable_pause::DisablePause;
+use crate::upkeep::overdue::RetentionDeadline;
 
 /// How often the leader checks whether retention is due. The check does not read the store.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -49,6 +51,9 @@ const AT_RESERVE_PAUSE_MIN: Duration = Duration::from_secs(3);
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum pause between two commands.
 const PAUSE_MAX: Duration = Duration::from_millis(100);
+/// How many commands that delete events are proposed at once. Each tenant needs its own command, so with one at a time,
+/// 20,000 tenants would take over an hour at 100 ms per commit. A higher number would delay publish calls.
+const COMMANDS_IN_FLIGHT: usize = 4;
 
 /// Runs the upkeep while this node is the leader, until the future is dropped. Returns only on a fatal error, with the
 /// reason. The node must then stop.
@@ -64,11 +69,16 @@ pub(crate) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
 
 async fn run_retention(replica: Replica, pause: &DisablePause) -> String {
     let mut last_run = LastRetentionRun::default();
+    let mut deadline = RetentionDeadline::default();
     let mut repeat_at = Instant::now();
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let now = replica.lease().state_time_now();
-        let Some(leadership) = replica.leader_view().filter(|_| now > Timestamp::ZERO) else {
+        // A restored cluster's data is not changed until the cluster is resumed.
+        let is_active = now > Timestamp::ZERO && !replica.is_paused_after_restore();
+        let Some(leadership) = replica.leader_view().filter(|_| is_active) else {
+            deadline = RetentionDeadline::default();
+            deadline.report(now);
             last_run = LastRetentionRun::default();
             continue;
         };
@@ -79,15 +89,23 @@ async fn run_retention(replica: Replica, pause: &DisablePause) -> String {
             last_run = LastRetentionRun::default();
         }
         let due = last_run.due_work(leadership.term, now);
-        // A restored cluster's data is not changed until the cluster is resumed.
-        if !due.any || replica.is_paused_after_restore() {
+        if !due.any {
             continue;
         }
-        match apply_retention(&replica, pause, leadership.term, now, due.daily).await {
-            Ok(()) => last_run = LastRetentionRun::new(leadership.term, now),
+        deadline.start_run(now);
+        let result = tokio::select! {
+            result = apply_retention(&replica, pause, leadership.term, now, due.daily) => result,
+            never = deadline.keep_reporting(&replica) => match never {},
+        };
+        match result {
+            Ok(()) => {
+                last_run = LastRetentionRun::new(leadership.term, now);
+                deadline.complete_run(now);
+            }
             Err(RetentionError::Rejected) => debug!("a retention command was not accepted; retrying"),
             Err(RetentionError::Store(error)) => return error_chain(&error),
         }
+        deadline.report(replica.lease().state_time_now());
         repeat_at = Instant::now() + (started_at.elapsed() * 4).max(AT_RESERVE_PAUSE_MIN);
     }
 }
@@ -160,9 +178,7 @@ async fn apply_retention(
     let dead_letters = dead_letters::expire(&retention).await?;
     let buckets = buckets::delete_expired(&retention).await?;
     let events = events::delete_expired(&retention).await?;
-    // If dead letters have just expired, check the retained events too. An event may have been kept only for one of
-    // those dead letters.
-    let retained = if include_daily || dead_letters > 0 {
+    let retained = if include_daily {
         retained::delete_unneeded_events(&retention).await?
     } else {
         0

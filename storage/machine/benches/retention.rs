@@ -182,7 +182,13 @@ fn bench_dead_letters(log: &mut TimedMachine) {
         let view = log.store.view();
         let found = time_scan(&mut spent, || {
             let retentions = upkeep::tenant_retentions(&view).unwrap();
-            upkeep::expired_dead_letters::plan_dead_letter_expiry(&view, &retentions, log.time).unwrap()
+            upkeep::expired_dead_letters::plan_dead_letter_expiry(
+                &view,
+                &retentions,
+                log.time,
+                &mut Vec::new(),
+            )
+            .unwrap()
         });
         if found.is_empty() {
             break;
@@ -231,7 +237,9 @@ fn bench_events(log: &mut TimedMachine) {
         let found = time_scan(&mut spent, || {
             let retentions = upkeep::tenant_retentions(&view).unwrap();
             let expired = retentions.iter().map(|tenant_retention| {
-                upkeep::events::plan_expired_event_drop(&view, tenant_retention, log.time)
+                upkeep::events::ExpiredEventSearch::new(log.time)
+                    .next_step(&view, tenant_retention)
+                    .map(|step| step.map(|step| step.command))
             });
             expired.filter_map(Result::unwrap).collect::<Vec<_>>()
         });

@@ -324,8 +324,10 @@ mod tests {
 
         state.time = state.time.plus(limits::EVENT_RETENTION).plus(Span::DAY);
         let retentions = upkeep::tenant_retentions(&state.store).unwrap();
-        let expired =
-            upkeep::events::plan_expired_event_drop(&state.store, &retentions[0], state.time).unwrap();
+        let expired = upkeep::events::ExpiredEventSearch::new(state.time)
+            .next_step(&state.store, &retentions[0])
+            .unwrap()
+            .map(|step| step.command);
         state.apply_command(Command::DropEvents(expired.unwrap()));
         state.apply_command(Command::RemoveDestination(RemoveDestination {
             tenant: "acme".parse().unwrap(),

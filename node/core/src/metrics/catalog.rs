@@ -7,10 +7,10 @@ use super::{
     BACKUP_TIMESTAMP_SECONDS, BUILD_INFO, CERTIFICATE_END_TIMESTAMP_SECONDS, CREDENTIALS,
     CREDENTIALS_SEALED_ANEW_TOTAL, DEAD_LETTERS, DELIVERIES_TOTAL, DENIED_TOTAL, OLDEST_PENDING_AGE_SECONDS,
     PENDING, PUBLISH_ACK_DURATION_SECONDS, PUBLISH_ACKNOWLEDGED_TOTAL, PUBLISH_REJECTED_TOTAL,
-    PUBLISH_TO_RECEIVER_SECONDS, RETENTION_DROPPED_TOTAL, RETRIES_SCHEDULED_TOTAL, ROCKSDB_BACKGROUND_ERRORS,
-    ROCKSDB_BACKGROUND_JOBS, ROCKSDB_BLOB_BYTES, ROCKSDB_CACHE_BYTES, ROCKSDB_COMPACTION_PENDING_BYTES,
-    ROCKSDB_LEVEL_FILES, ROCKSDB_LEVEL0_FILES, ROCKSDB_MEMTABLE_BYTES, ROCKSDB_TABLE_BYTES,
-    ROCKSDB_WRITES_STALLED, SHARDS_OWNED, TRACE_SPANS_TOTAL, UNRECORDED,
+    PUBLISH_TO_RECEIVER_SECONDS, RETENTION_DROPPED_TOTAL, RETENTION_OVERDUE_SECONDS, RETRIES_SCHEDULED_TOTAL,
+    ROCKSDB_BACKGROUND_ERRORS, ROCKSDB_BACKGROUND_JOBS, ROCKSDB_BLOB_BYTES, ROCKSDB_CACHE_BYTES,
+    ROCKSDB_COMPACTION_PENDING_BYTES, ROCKSDB_LEVEL_FILES, ROCKSDB_LEVEL0_FILES, ROCKSDB_MEMTABLE_BYTES,
+    ROCKSDB_TABLE_BYTES, ROCKSDB_WRITES_STALLED, SHARDS_OWNED, TRACE_SPANS_TOTAL, UNRECORDED,
 };
 use crate::telemetry::LOG_LINES_DROPPED_TOTAL;
 
@@ -149,6 +149,13 @@ pub const ALL: &[MetricSpec] = &[
          ids).",
     ),
     metric(
+        RETENTION_OVERDUE_SECONDS,
+        MetricType::Gauge,
+        &[],
+        "How late the leader's hourly deletion of expired data is. Each run has an hour to complete. The value is 0 \
+         while retention is on time, and on the other nodes.",
+    ),
+    metric(
         ATTEMPTS_IN_FLIGHT,
         MetricType::Gauge,
         &[],
@@ -164,7 +171,8 @@ pub const ALL: &[MetricSpec] = &[
         SHARDS_OWNED,
         MetricType::Gauge,
         &[],
-        "Shards that this node owns.",
+        "Shards that this node owns, according to its own copy of the state. A node that is stalled or cut off \
+         keeps its last value even after its shards have moved.",
     ),
     metric(
         raft::LEASE_REMAINING_SECONDS,
@@ -313,6 +321,12 @@ pub const ALL: &[MetricSpec] = &[
         "Snapshot bytes that this node sent to other nodes.",
     ),
     metric(
+        raft::SNAPSHOT_MISSING_BYTES,
+        MetricType::Gauge,
+        &[],
+        "Disk space that this node lacks to receive the snapshot that it needs, otherwise 0.",
+    ),
+    metric(
         raft::SCRUB_BYTES_TOTAL,
         MetricType::Counter,
         &[],
@@ -332,10 +346,28 @@ pub const ALL: &[MetricSpec] = &[
         "Fraction of the state that the current scrub has read, from 0 to 1.",
     ),
     metric(
+        raft::SCRUB_OVERDUE_SECONDS,
+        MetricType::Gauge,
+        &[],
+        "How long the current scrub has been running beyond 30 days. 0 if it is on time or turned off.",
+    ),
+    metric(
         raft::ERASURE_PENDING,
         MetricType::Gauge,
         &[],
         "1 if this node's disk may still contain erased payloads, otherwise 0.",
+    ),
+    metric(
+        raft::KEY_ERASURE_PENDING,
+        MetricType::Gauge,
+        &[],
+        "1 if this node's disk may still contain destroyed keys of private events, otherwise 0.",
+    ),
+    metric(
+        raft::ERASURE_OVERDUE_SECONDS,
+        MetricType::Gauge,
+        &["kind"],
+        "Time by which removing erased `payloads` or `keys` from disk exceeds `raft.erase_within`, otherwise 0.",
     ),
     metric(
         raft::PROPOSE_DURATION_SECONDS,
@@ -437,6 +469,19 @@ pub const ALL: &[MetricSpec] = &[
          that has not happened since the node started.",
     ),
     metric(
+        raft::VERIFICATION_OVERDUE_SECONDS,
+        MetricType::Gauge,
+        &[],
+        "How late the scheduled comparison of the nodes' states is. It must advance within 3 intervals of \
+         `state.verify_every`, and cover the whole state within 30. 0 if it is on time or turned off.",
+    ),
+    metric(
+        raft::VERIFICATION_READ_BYTES_TOTAL,
+        MetricType::Counter,
+        &[],
+        "Bytes of keys and values that this node has read to compare the nodes' states.",
+    ),
+    metric(
         BACKUP_TIMESTAMP_SECONDS,
         MetricType::Gauge,
         &[],
@@ -473,6 +518,11 @@ pub const ALL: &[MetricSpec] = &[
         &[],
         "Size of the RocksDB table files.",
     ),
+    metric(raft::STATE_ERAS, MetricType::Gauge, &[], "Eras in this node's state. An era holds the events of about a day."),
+    metric(raft::STATE_UNSEALED_ERAS, MetricType::Gauge, &[], "Finished eras that this node has not sealed yet."),
+    metric(raft::STATE_EVENT_BYTES, MetricType::Gauge, &[], "Size of the files of all eras."),
+    metric(raft::STATE_EVENT_WRITTEN_BYTES_TOTAL, MetricType::Counter, &[], "Size of the files written for eras, except those that were replaced within half a second."),
+    metric(raft::ERASURE_REWRITTEN_BYTES_TOTAL, MetricType::Counter, &[], "Size of the files that replaced files with erased payloads."),
     metric(
         ROCKSDB_BLOB_BYTES,
         MetricType::Gauge,

@@ -60,30 +60,35 @@ pub(super) async fn disable_failing(
 /// the retention period of dead letters.
 pub(super) async fn dead_letter_held_deliveries(retention: &RetentionRun) -> Result<(), RetentionError> {
     let node = retention.replica.node_id();
-    loop {
-        let commands = retention
-            .query(move |tenants, read, now| held::plan_held_delivery_dead_letters(read, tenants, now, node))
-            .await?;
-        let mut dead_lettered = 0;
-        for command in commands {
+    for destination in retention
+        .query(|_, read, _| held::list_disabled_destinations(read))
+        .await?
+    {
+        while let Some(command) = retention
+            .query(move |tenants, read, now| {
+                held::plan_held_delivery_dead_letters(read, tenants, destination, now, node)
+            })
+            .await?
+        {
             let response = retention
                 .propose_and_pause("held deliveries", Command::RecordAttempts(command))
                 .await?;
-            if let Response::Attempts(responses) = response {
-                dead_lettered += responses
-                    .iter()
-                    .filter(|response| **response == RecordResult::Effective)
-                    .count();
+            let Response::Attempts(results) = response else {
+                break;
+            };
+            let deliveries = results
+                .iter()
+                .filter(|result| **result == RecordResult::Effective)
+                .count();
+            // If a command changes nothing, its destination waits for the next run.
+            if deliveries == 0 {
+                break;
             }
+            info!(
+                deliveries,
+                "deliveries became dead letters because their destinations were disabled for too long"
+            );
         }
-        // Stop if no command changed anything. Either no such deliveries are left, or the state machine rejects the
-        // remaining commands.
-        if dead_lettered == 0 {
-            return Ok(());
-        }
-        info!(
-            deliveries = dead_lettered,
-            "deliveries became dead letters because their destinations were disabled for too long"
-        );
     }
+    Ok(())
 }

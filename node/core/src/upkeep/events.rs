@@ -1,48 +1,42 @@
-//! Deletes expired events, tenant by tenant, in the order in which they were accepted.
+//! Deletes expired events. The tenants take turns, so that one tenant's backlog does not delay the others.
 
-use pushrail_machine::command::{Command, DropEvents};
-use pushrail_machine::query::upkeep::{TenantRetention, events};
-use pushrail_machine::store::{StoreError, StoreReader};
-use pushrail_model::time::Timestamp;
+use std::collections::VecDeque;
 
-use crate::upkeep::{RetentionError, RetentionRun};
+use futures::future::try_join_all;
+use pushrail_machine::command::Command;
+use pushrail_machine::query::upkeep::events::ExpiredEventSearch;
+
+use crate::upkeep::{COMMANDS_IN_FLIGHT, RetentionError, RetentionRun};
 
 /// Deletes all expired events, except for those that must be retained. Returns the number of deleted events.
 pub(super) async fn delete_expired(retention: &RetentionRun) -> Result<u64, RetentionError> {
     let mut dropped = 0;
-    let mut start_index = 0;
-    loop {
-        let found = retention
-            .query(move |tenants, read, now| find_next_expired(read, tenants, start_index, now))
+    let mut search = ExpiredEventSearch::new(retention.now);
+    let mut waiting: VecDeque<_> = retention.tenants.iter().copied().collect();
+    while !waiting.is_empty() {
+        let steps;
+        (steps, search, waiting) = retention
+            .query(move |_, read, _| {
+                let mut steps = Vec::new();
+                while steps.len() < COMMANDS_IN_FLIGHT
+                    && let Some(tenant) = waiting.pop_front()
+                {
+                    steps.extend(search.next_step(read, &tenant)?.map(|step| (tenant, step)));
+                }
+                Ok((steps, search, waiting))
+            })
             .await?;
-        let Some((tenant_index, command)) = found else {
-            return Ok(dropped);
-        };
-        let result = retention
-            .propose_deletion("events", Command::DropEvents(command))
-            .await?;
-        dropped += result.dropped;
-        // Stay with the same tenant while there is progress. If a command changes nothing, that tenant waits for the
-        // next run.
-        start_index = if result.moved {
-            tenant_index
-        } else {
-            tenant_index + 1
-        };
-    }
-}
-
-/// Finds the first tenant with expired events, starting at the index `start_index`.
-fn find_next_expired(
-    read: &dyn StoreReader,
-    tenants: &[TenantRetention],
-    start_index: usize,
-    now: Timestamp,
-) -> Result<Option<(usize, DropEvents)>, StoreError> {
-    for (tenant_index, tenant) in tenants.iter().enumerate().skip(start_index) {
-        if let Some(command) = events::plan_expired_event_drop(read, tenant, now)? {
-            return Ok(Some((tenant_index, command)));
+        let proposals = steps.into_iter().map(|(tenant, step)| async move {
+            let result = retention
+                .propose_deletion("events", Command::DropEvents(step.command))
+                .await;
+            // If a command changes nothing, its tenant waits for the next run.
+            result.map(|result| (result.dropped, (step.more && result.moved).then_some(tenant)))
+        });
+        for (count, unfinished) in try_join_all(proposals).await? {
+            dropped += count;
+            waiting.extend(unfinished);
         }
     }
-    Ok(None)
+    Ok(dropped)
 }

@@ -1,12 +1,14 @@
 //! Deletes events that were retained past their expiry, once they are no longer needed.
 
+use futures::future::try_join_all;
 use pushrail_machine::command::{Command, DropRetained};
 use pushrail_machine::query::upkeep::{TenantRetention, retained};
 use pushrail_machine::store::{StoreError, StoreReader};
+use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::ids::EventSeq;
 use pushrail_model::time::Timestamp;
 
-use crate::upkeep::{RetentionError, RetentionRun};
+use crate::upkeep::{COMMANDS_IN_FLIGHT, RetentionError, RetentionRun};
 
 /// The maximum number of events that one query reads. Checking an event reads one or a few rows.
 const EVENTS_MAX: usize = 4096;
@@ -23,31 +25,48 @@ struct ScanCursor {
 pub(super) async fn delete_unneeded_events(retention: &RetentionRun) -> Result<u64, RetentionError> {
     let mut dropped = 0;
     let mut cursor = ScanCursor::default();
-    loop {
-        let found = retention
+    while cursor.tenant < retention.tenants.len() {
+        let (next, commands) = retention
             .query(move |tenants, read, now| scan_from(read, tenants, cursor, now))
             .await?;
-        let Some((next, command)) = found else {
-            return Ok(dropped);
-        };
         cursor = next;
-        if let Some(command) = command {
-            let result = retention
-                .propose_deletion("events", Command::DropRetained(command))
-                .await?;
-            dropped += result.dropped;
-        }
+        dropped += propose_all(retention, commands).await?;
     }
+    Ok(dropped)
 }
 
-/// Continues the scan at `cursor`. Returns the position at which to continue afterwards and the next command to
-/// propose, or `None` if the scan is complete.
+/// Deletes the events or payloads that were kept only for `deliveries`, which have just ended.
+pub(super) async fn recheck_events(
+    retention: &RetentionRun,
+    deliveries: Vec<DeliveryKey>,
+) -> Result<(), RetentionError> {
+    let commands = retention
+        .query(move |tenants, read, now| retained::plan_drops_for_deliveries(read, tenants, &deliveries, now))
+        .await?;
+    propose_all(retention, commands).await.map(drop)
+}
+
+/// Proposes the commands, and returns the number of deleted events.
+async fn propose_all(retention: &RetentionRun, commands: Vec<DropRetained>) -> Result<u64, RetentionError> {
+    let mut dropped = 0;
+    for commands in commands.chunks(COMMANDS_IN_FLIGHT) {
+        let proposals = commands
+            .iter()
+            .map(|command| retention.propose_deletion("events", Command::DropRetained(command.clone())));
+        let results = try_join_all(proposals).await?;
+        dropped += results.iter().map(|result| result.dropped).sum::<u64>();
+    }
+    Ok(dropped)
+}
+
+/// Continues the scan at `cursor`. Returns the position at which to continue afterwards, and the next commands.
 fn scan_from(
     read: &dyn StoreReader,
     tenants: &[TenantRetention],
     mut cursor: ScanCursor,
     now: Timestamp,
-) -> Result<Option<(ScanCursor, Option<DropRetained>)>, StoreError> {
+) -> Result<(ScanCursor, Vec<DropRetained>), StoreError> {
+    let mut commands = Vec::new();
     while let Some(tenant) = tenants.get(cursor.tenant) {
         let scanned = retained::scan_retained_events(read, tenant, cursor.after, EVENTS_MAX, now)?;
         cursor = match scanned.next {
@@ -60,9 +79,10 @@ fn scan_from(
                 after: None,
             },
         };
-        if scanned.command.is_some() || scanned.next.is_some() {
-            return Ok(Some((cursor, scanned.command)));
+        commands.extend(scanned.command);
+        if commands.len() >= COMMANDS_IN_FLIGHT || scanned.next.is_some() {
+            break;
         }
     }
-    Ok(None)
+    Ok((cursor, commands))
 }

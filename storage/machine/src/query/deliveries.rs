@@ -8,7 +8,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::keys::{EventKey, TableKey, prefix};
 use crate::query::event::delivery_keys;
-use crate::query::events::first_event_since;
+use crate::query::events::position::{first_event_since, list_start};
 use crate::query::page::{Page, PageBudget, PageBuilder, range_after_cursor, successor_key};
 use crate::store::{Direction, KeyRange, StoreError, StoreReader};
 use crate::tables::{self, continue_if, corrupt_row_error, events};
@@ -121,7 +121,7 @@ pub fn list(
     if filter.since >= filter.until {
         return Ok(builder.finish());
     }
-    let since = first_event_since(read, tenant_key, filter.since, &mut builder)?;
+    let since = list_start(read, tenant_key, filter.since, &mut builder)?;
     let until = match filter.until {
         Timestamp::MAX => None,
         until => Some(first_event_since(read, tenant_key, until, &mut builder)?),
@@ -231,6 +231,9 @@ fn scan_tenant(
         Some(from) => from.narrow_range(range),
         None => range,
     };
+    if range.is_empty() {
+        return Ok(());
+    }
     read.scan(EventKey::TABLE, range, &mut |event_key, value| {
         if builder.is_exhausted() {
             return Ok(builder.stop_scan());

@@ -2,10 +2,10 @@
 //! new event never sorts before an existing one.
 
 pub mod find;
+pub(crate) mod position;
 mod search;
 
 use std::collections::BTreeMap;
-use std::ops::ControlFlow;
 
 use pushrail_model::delivery::DeliveryState;
 use pushrail_model::event::{Event, EventType};
@@ -18,6 +18,7 @@ use pushrail_model::time::Timestamp;
 use crate::event_index::SearchTerm;
 use crate::keys::{EventKey, FormatKey, IndexCoverageKey, TableKey, prefix};
 use crate::query::event::delivery_keys;
+use crate::query::events::position::{first_event, first_event_since, list_start};
 use crate::query::events::search::search;
 use crate::query::page::{Page, PageBudget, PageBuilder, range_after_cursor, successor_key};
 use crate::store::{Direction, KeyRange, StoreError, StoreReader};
@@ -335,7 +336,7 @@ fn key_range<T>(
     }
     let since = match filter.since {
         _ if resumes(Direction::Ascending) => EventSeq::ZERO,
-        since => first_event_since(read, tenant_key, since, builder)?,
+        since => list_start(read, tenant_key, since, builder)?,
     };
     let after = filter.after.map(|after| successor_key(&at(after)));
     let end = match filter.until {
@@ -348,60 +349,4 @@ fn key_range<T>(
         end: end.or(KeyRange::prefix(&prefix).end),
         direction,
     })
-}
-
-/// Returns the position of the tenant's first event that was accepted at or after `time`.
-///
-/// Acceptance times never decrease along the log, so this is a binary search: about twenty reads for a million events.
-/// A page may make only a limited number of reads. Each read of the search counts as one, however large the event is,
-/// so that the search does not use up the reads that the page's rows need.
-pub(crate) fn first_event_since<T>(
-    read: &dyn StoreReader,
-    (partition, tenant): (Partition, TenantNo),
-    time: Timestamp,
-    builder: &mut PageBuilder<'_, T>,
-) -> Result<EventSeq, StoreError> {
-    if time == Timestamp::ZERO {
-        return Ok(EventSeq::ZERO);
-    }
-    let tenant_prefix = prefix(&[&partition, &tenant]);
-    let mut first_event = |range| {
-        builder.charge_read(0);
-        first_event(read, range)
-    };
-    let (Some((first, _)), Some((last, _))) = (
-        first_event(KeyRange::prefix(&tenant_prefix))?,
-        first_event(KeyRange::prefix(&tenant_prefix).descending())?,
-    ) else {
-        return Ok(EventSeq::ZERO);
-    };
-    // Invariant: all events below `low` were accepted before `time`, and all events from `high` on were accepted at or
-    // after `time`.
-    let mut low = first.index;
-    let mut high = last.index.saturating_add(1);
-    while low < high {
-        let middle = low + (high - low) / 2;
-        let range = KeyRange {
-            start: [tenant_prefix.as_slice(), &middle.to_be_bytes()].concat(),
-            ..KeyRange::prefix(&tenant_prefix)
-        };
-        match first_event(range)? {
-            Some((seq, accepted)) if accepted < time => low = seq.index + 1,
-            Some(_) | None => high = middle,
-        }
-    }
-    Ok(EventSeq {
-        index: low,
-        position: 0,
-    })
-}
-
-fn first_event(read: &dyn StoreReader, range: KeyRange) -> Result<Option<(EventSeq, Timestamp)>, StoreError> {
-    let mut first = None;
-    read.scan(EventKey::TABLE, range, &mut |key, value| {
-        let key: EventKey = tables::decode_key(key)?;
-        first = Some((key.seq, events::decode_row(&key, value)?.accepted));
-        Ok(ControlFlow::Break(()))
-    })?;
-    Ok(first)
 }

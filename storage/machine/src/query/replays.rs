@@ -16,7 +16,7 @@ use crate::command::{
     was_awaiting_retry_before,
 };
 use crate::keys::{DestinationKey, DueKey, TableKey, prefix};
-use crate::query::events::first_event_since;
+use crate::query::events::position::first_event_since;
 use crate::query::page::{PageBudget, PageBuilder, successor_key};
 use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::{self, continue_if};

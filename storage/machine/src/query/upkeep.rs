@@ -39,3 +39,14 @@ pub fn tenant_retentions(read: &dyn StoreReader) -> Result<Vec<TenantRetention>,
     });
     Ok(retentions.collect())
 }
+
+/// Looks up a tenant in the result of [`tenant_retentions`]. A tenant that is not listed has the default retention.
+fn find_retention(retentions: &[TenantRetention], partition: Partition, tenant: TenantNo) -> TenantRetention {
+    let index =
+        retentions.binary_search_by_key(&(partition, tenant), |listed| (listed.partition, listed.tenant));
+    TenantRetention {
+        partition,
+        tenant,
+        retention: index.map(|index| retentions[index].retention).unwrap_or_default(),
+    }
+}

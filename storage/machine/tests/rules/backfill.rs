@@ -298,8 +298,10 @@ fn stale_deletion_keeps_backfilled_payload() {
     record_attempt(&mut machine, key, Outcome::Delivered, Verdict::Settle);
     let later = machine.time.plus(Span(31 * Span::DAY.0));
     let tenant_retention = upkeep::tenant_retentions(&machine.store).unwrap().remove(0);
-    let stale = upkeep::events::plan_expired_event_drop(&machine.store, &tenant_retention, later)
+    let stale = upkeep::events::ExpiredEventSearch::new(later)
+        .next_step(&machine.store, &tenant_retention)
         .unwrap()
+        .map(|step| step.command)
         .unwrap();
     let step = start_backfill(&mut machine, 9);
     machine.run(Command::AdvanceBackfill(step));

@@ -125,7 +125,15 @@ fn held_deliveries_dead_letter_after_retention() {
     disable(&mut machine);
     let find_expired = |machine: &TestMachine| {
         let retentions = tenant_retentions(&machine.store).unwrap();
-        held::plan_held_delivery_dead_letters(&machine.store, &retentions, machine.time, NodeId(1)).unwrap()
+        let disabled = held::list_disabled_destinations(&machine.store).unwrap()[0];
+        let command = held::plan_held_delivery_dead_letters(
+            &machine.store,
+            &retentions,
+            disabled,
+            machine.time,
+            NodeId(1),
+        );
+        Vec::from_iter(command.unwrap())
     };
     machine.time = machine.time.plus(Span(limits::DEAD_LETTER_RETENTION.0 - 1));
     assert_eq!(find_expired(&machine), []);

@@ -1,13 +1,19 @@
 //! Tests the parts of retention that the scenario files do not cover: limits, repeated commands, range deletions and
 //! rows that must be kept.
 
+use std::cell::Cell;
 use std::ops::ControlFlow;
 
+use bytes::Bytes;
 use pushrail_machine::command::{
     BucketKind, Command, DeadLetterRef, DropBuckets, DropEvents, ExpireDeadLetters,
 };
 use pushrail_machine::query;
-use pushrail_machine::store::{KeyRange, StoreReader, Table};
+use pushrail_machine::query::events::EventFilter;
+use pushrail_machine::query::page::PageBudget;
+use pushrail_machine::query::upkeep::events::ExpiredEventSearch;
+use pushrail_machine::query::upkeep::{retained, tenant_retentions};
+use pushrail_machine::store::{Direction, KeyRange, RowVisitor, StoreError, StoreReader, Table};
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
 use pushrail_model::ids::{DestinationNo, EventId, TenantNo};
 use pushrail_model::limits;
@@ -16,9 +22,10 @@ use pushrail_model::response::{Rejection, Response};
 use pushrail_model::retention::Retention;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
-use pushrail_model::time::Span;
+use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 
+use crate::notices::CountingStore;
 use crate::samples;
 use crate::test_machine::TestMachine;
 use crate::upkeep::{proposed_commands, run_upkeep};
@@ -431,4 +438,126 @@ fn explain_works_after_early_attempts_expire() {
         .map(|record| record.attempt.number.0)
         .collect();
     assert_eq!(numbers, [2]);
+}
+
+#[test]
+fn search_is_bounded_by_tenants_with_same_retention() {
+    let mut machine = TestMachine::new();
+    let tenants = [("long", 30), ("acme", 1), ("other", 1)];
+    for (id, kept) in tenants {
+        add_tenant(&mut machine, id, kept);
+    }
+    for _ in 0..2 {
+        machine.time = machine.time.plus(days(2));
+        for (id, _) in tenants {
+            publish(&mut machine, id, 2);
+        }
+    }
+    let mut search = ExpiredEventSearch::new(machine.time);
+
+    let [long, acme, other] = tenants.map(|(id, _)| {
+        let row = tenant(&machine, id);
+        let retention = query::upkeep::TenantRetention {
+            partition: Partition::for_tenant(&row.id),
+            tenant: row.number,
+            retention: row.retention,
+        };
+        let read = CountingStore(&machine.store, Cell::new(0));
+        let step = search.next_step(&read, &retention).unwrap();
+        (
+            step.map(|step| (step.command.events.len(), step.more)),
+            read.1.get(),
+        )
+    });
+
+    assert_eq!(
+        [long.0, acme.0, other.0],
+        [None, Some((2, false)), Some((2, false))]
+    );
+    assert_eq!(
+        other.1,
+        acme.1 - 1,
+        "only the first tenant's scan reads an unexpired event"
+    );
+}
+
+#[test]
+fn ended_deliveries_recheck_only_their_events() {
+    let mut machine = machine_with_one_day_retention();
+    let keys = publish(&mut machine, "acme", limits::UPKEEP_RETAINED_MAX + 11);
+    machine.time = machine.time.plus(days(2));
+    run_upkeep(&mut machine);
+    deliver(&mut machine, &keys);
+    let retentions = tenant_retentions(&machine.store).unwrap();
+
+    for command in
+        retained::plan_drops_for_deliveries(&machine.store, &retentions, &keys[10..], machine.time).unwrap()
+    {
+        machine.run(Command::DropRetained(command));
+    }
+
+    assert_eq!(count_rows(&machine, Table::Events), 10);
+}
+
+/// A store that fails the test if a scan's range includes an event that exists in `deleted`.
+struct AvoidingStore<'a> {
+    store: &'a dyn StoreReader,
+    deleted: &'a dyn StoreReader,
+}
+
+impl StoreReader for AvoidingStore<'_> {
+    fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.store.get(table, key)
+    }
+
+    fn scan(&self, table: Table, range: KeyRange, visitor: &mut RowVisitor<'_>) -> Result<(), StoreError> {
+        if table == Table::Events {
+            self.deleted.scan(table, range.clone(), &mut |key, _| {
+                panic!("the scan includes {key:?}")
+            })?;
+        }
+        self.store.scan(table, range, visitor)
+    }
+}
+
+#[test]
+fn lists_skip_deleted_events_but_not_retained_ones() {
+    let mut machine = machine_with_one_day_retention();
+    let oldest = publish(&mut machine, "acme", 1);
+    deliver(&mut machine, &oldest);
+    let deleted = machine.store.clone();
+    let mut stored = Vec::new();
+    let mut times = vec![Timestamp::ZERO, machine.time];
+    for number in 0..8 {
+        machine.time = machine.time.plus(Span(9 * Span::HOUR.0));
+        times.extend([machine.time, machine.time.plus(Span(1))]);
+        let keys = publish(&mut machine, "acme", 1);
+        match number {
+            1 | 4 => deliver(&mut machine, &keys),
+            _ => stored.push(machine.time),
+        }
+    }
+
+    run_upkeep(&mut machine);
+
+    let read = AvoidingStore {
+        store: &machine.store,
+        deleted: &deleted,
+    };
+    for since in times {
+        let page = query::events::list(
+            &read,
+            (oldest[0].partition, oldest[0].tenant),
+            &EventFilter {
+                since,
+                ..EventFilter::default()
+            },
+            Direction::Ascending,
+            None,
+            &mut PageBudget { rows: 10, reads: 100 },
+            |event| Some(event.accepted),
+        );
+        stored.retain(|accepted| *accepted >= since);
+        assert_eq!(page.unwrap().rows, stored);
+    }
 }

@@ -13,7 +13,9 @@ pub(crate) fn proposed_commands(machine: &TestMachine) -> Vec<Command> {
     let now = machine.time.max(machine.clock());
     let retentions = upkeep::tenant_retentions(read).unwrap();
     let mut found = Vec::new();
-    let letters = upkeep::expired_dead_letters::plan_dead_letter_expiry(read, &retentions, now).unwrap();
+    let letters =
+        upkeep::expired_dead_letters::plan_dead_letter_expiry(read, &retentions, now, &mut Vec::new())
+            .unwrap();
     found.extend(letters.into_iter().map(Command::ExpireDeadLetters));
     for rows in [
         BucketKind::IdempotencyKeys,
@@ -25,7 +27,10 @@ pub(crate) fn proposed_commands(machine: &TestMachine) -> Vec<Command> {
         found.extend(buckets.into_iter().map(Command::DropBuckets));
     }
     for tenant_retention in &retentions {
-        let events = upkeep::events::plan_expired_event_drop(read, tenant_retention, now).unwrap();
+        let events = upkeep::events::ExpiredEventSearch::new(now)
+            .next_step(read, tenant_retention)
+            .unwrap()
+            .map(|step| step.command);
         found.extend(events.map(Command::DropEvents));
         let retained =
             upkeep::retained::scan_retained_events(read, tenant_retention, None, usize::MAX, now).unwrap();

@@ -31,6 +31,7 @@ pub(super) fn build_resume_preview(
             view,
             &tenant_retentions(view)?,
             now,
+            &mut Vec::new(),
         )?
         .is_empty(),
         running_jobs: u32::try_from(jobs::list_running(view, None, ROWS_MAX)?.len()).unwrap_or(u32::MAX),

@@ -95,9 +95,10 @@ async fn paused_delivery_outlives_retention() {
         let retention = world.tenant_retentions()[0];
         // Wait until retention has examined the expired event and decided to keep it, and has no other events to
         // delete.
-        let expired =
-            upkeep::events::plan_expired_event_drop(&view, &retention, query::cluster_time(&view).unwrap())
-                .unwrap();
+        let expired = upkeep::events::ExpiredEventSearch::new(query::cluster_time(&view).unwrap())
+            .next_step(&view, &retention)
+            .unwrap()
+            .map(|step| step.command);
         let retained = upkeep::retained::count_retained_events(&view, &retention).unwrap();
         (expired.is_none() && retained == 1).then_some(())
     })
@@ -109,5 +110,26 @@ async fn paused_delivery_outlives_retention() {
     let received = || world.receiver.with_state(|inner| inner.received.first().cloned());
     let (id, body, _) = eventually("it arrives", received).await;
     assert_eq!((id, &body[..]), (event.to_string(), &b"kept for a long time"[..]));
+    world.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_run_handles_more_events_than_fit_into_command() {
+    let dir = tempfile::tempdir().unwrap();
+    let world = TestNode::new(dir.path(), retry_policy(&[])).await;
+    world.set_destination_state(DesiredState::Paused, "p").await;
+    let rounds = pushrail_model::limits::UPKEEP_EVENTS_MAX / 32 + 1;
+    for _ in 0..rounds {
+        futures::future::join_all((0..32).map(|_| world.publish(b"waiting"))).await;
+    }
+
+    world.clock.advance(DAY * 40);
+
+    eventually("all events are retained", || {
+        let view = world.running.replica().view();
+        let retained = upkeep::retained::count_retained_events(&view, &world.tenant_retentions()[0]);
+        (retained.unwrap() == rounds * 32).then_some(())
+    })
+    .await;
     world.running.stop().await;
 }

@@ -11,6 +11,7 @@ use pushrail_model::shard::Partition;
 
 use crate::event_index::SearchTerm;
 use crate::keys::{EventKey, TenantKey, prefix};
+use crate::query::events::position::stored_range;
 use crate::query::events::search::first_match;
 use crate::query::events::{EventFilter, list};
 use crate::query::page::PageBudget;
@@ -81,7 +82,7 @@ pub fn attribute_queries_for_value(
         note,
     )?;
 
-    let all = KeyRange::prefix(&prefix(&[&tenant_key.0, &tenant_key.1]));
+    let all = stored_range(read, tenant_key)?.descending();
     let lowercase = text.to_ascii_lowercase();
     let mut queries = Vec::new();
     for value in BTreeSet::from([text, strip_number_sign(text), lowercase.as_str()]) {

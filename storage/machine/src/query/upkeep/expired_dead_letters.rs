@@ -9,21 +9,24 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::command::{DeadLetterRef, ExpireDeadLetters};
 use crate::keys::{DeadLetterExpiryKey, TableKey, prefix};
-use crate::query::upkeep::TenantRetention;
+use crate::query::page::successor_key;
+use crate::query::upkeep::{TenantRetention, find_retention};
 use crate::retention;
 use crate::store::{KeyRange, StoreError, StoreReader, prefix_end};
 use crate::tables;
 
 /// Scans the expiry index and returns commands that expire dead letters, one per partition. The commands cover at most
-/// [`limits::UPKEEP_DEAD_LETTERS_MAX`] dead letters in total, so more may remain.
+/// [`limits::UPKEEP_DEAD_LETTERS_MAX`] dead letters in total, so more may remain. The scan starts at the key `from`,
+/// which is empty for the first call, and advances it past the returned dead letters.
 ///
 /// The index is keyed by the day on which the default retention would end. The scan therefore also reaches unexpired
-/// rows of tenants with a longer retention, and every call skips those rows with one seek per tenant and day. On a day
+/// rows of tenants with a longer retention, and it skips those rows with one seek per tenant and day. On a day
 /// on which only some dead letters have expired, the scan needs one seek for each destination that has unexpired ones.
 pub fn plan_dead_letter_expiry(
     read: &dyn StoreReader,
     retentions: &[TenantRetention],
     now: Timestamp,
+    from: &mut Vec<u8>,
 ) -> Result<Vec<ExpireDeadLetters>, StoreError> {
     let mut found: BTreeMap<Partition, Vec<DeadLetterRef>> = BTreeMap::new();
     let mut count = 0;
@@ -32,16 +35,16 @@ pub fn plan_dead_letter_expiry(
         .map(|tenant_retention| tenant_retention.retention.dead_letters())
         .min();
     let last = last_expired_day(shortest.unwrap_or(limits::DEAD_LETTER_RETENTION), now);
-    let mut next = first_expiry_from(read, prefix(&[&0u32]))?;
+    let mut next = first_expiry_from(read, from.clone())?;
     while let Some(row) = next.take().filter(|row| row.day <= last) {
-        let index = retentions.binary_search_by_key(&(row.partition, row.tenant), |tenant_retention| {
-            (tenant_retention.partition, tenant_retention.tenant)
-        });
-        let retention = index.map(|index| retentions[index].retention).unwrap_or_default();
+        let retention = find_retention(retentions, row.partition, row.tenant).retention;
         let tenant_prefix = prefix(&[&row.day, &row.partition, &row.tenant]);
         if row.day <= last_expired_day(retention.dead_letters(), now) {
             let letters = found.entry(row.partition).or_default();
-            let mut range = Some(KeyRange::prefix(&tenant_prefix));
+            let mut range = Some(KeyRange {
+                start: row.encode(),
+                ..KeyRange::prefix(&tenant_prefix)
+            });
             while let Some(part) = range.take() {
                 let end = part.end.clone();
                 tables::scan_keys(read, part, |key: DeadLetterExpiryKey| {
@@ -52,6 +55,7 @@ pub fn plan_dead_letter_expiry(
                         return Ok(tables::continue_if(false));
                     }
                     letters.push(dead_letter_ref(&key));
+                    *from = successor_key(&key.encode());
                     count += 1;
                     Ok(tables::continue_if(count < limits::UPKEEP_DEAD_LETTERS_MAX))
                 })?;
@@ -189,9 +193,12 @@ mod tests {
             seen: Cell::new(0),
         };
 
-        let commands = plan_dead_letter_expiry(&read, &[], now).unwrap();
+        let mut from = Vec::new();
+        let commands = plan_dead_letter_expiry(&read, &[], now, &mut from).unwrap();
+        let rest = plan_dead_letter_expiry(&read, &[], now, &mut from).unwrap();
 
         assert_eq!(commands[0].letters.len(), 30);
+        assert_eq!(rest, []);
         assert!(commands[0].letters.iter().all(|letter| letter.died <= cutoff));
         assert!(read.seen.get() <= 50, "{} rows", read.seen.get());
     }

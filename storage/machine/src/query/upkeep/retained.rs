@@ -1,5 +1,7 @@
 //! Finds events that were kept past their retention, and that are no longer needed or no longer need their payload.
 
+use std::collections::BTreeMap;
+
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::format::FORMAT_V2;
 use pushrail_model::ids::{EventId, EventSeq, TenantNo};
@@ -11,7 +13,7 @@ use crate::command::{DropRetained, EventIndexRow};
 use crate::format;
 use crate::keys::{EventKey, RetainedEventKey, TableKey, prefix};
 use crate::query::page::range_after_cursor;
-use crate::query::upkeep::TenantRetention;
+use crate::query::upkeep::{TenantRetention, find_retention};
 use crate::retention::RetentionNeed;
 use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
@@ -42,40 +44,82 @@ pub fn scan_retained_events(
         range_after_cursor(tenant_range, after.as_deref()),
         limit,
     )?;
-    let next = rows
-        .last()
-        .filter(|_| rows.len() >= limit)
-        .map(|(key, _)| key.seq);
+    let (command, examined) = plan_drop(read, tenant_retention, &rows, now)?;
+    let more = examined < rows.len() || rows.len() >= limit;
+    let next = rows[..examined].last().filter(|_| more).map(|(key, _)| key.seq);
+    Ok(RetainedEventScanResult { command, next })
+}
+
+/// Like [`scan_retained_events`], but examines only the events of `deliveries`, which have just ended.
+pub fn plan_drops_for_deliveries(
+    read: &dyn StoreReader,
+    retentions: &[TenantRetention],
+    deliveries: &[DeliveryKey],
+    now: Timestamp,
+) -> Result<Vec<DropRetained>, StoreError> {
+    let mut by_tenant = BTreeMap::<_, BTreeMap<_, _>>::new();
+    for &DeliveryKey {
+        partition,
+        tenant,
+        seq,
+        ..
+    } in deliveries
+    {
+        let key = RetainedEventKey {
+            partition,
+            tenant,
+            seq,
+        };
+        if let Some(retained) = tables::get(read, &key)? {
+            by_tenant
+                .entry((partition, tenant))
+                .or_default()
+                .insert(key, retained);
+        }
+    }
+    let mut commands = Vec::new();
+    for ((partition, tenant), rows) in by_tenant {
+        let tenant_retention = find_retention(retentions, partition, tenant);
+        let mut rows = Vec::from_iter(rows);
+        while !rows.is_empty() {
+            let (command, examined) = plan_drop(read, &tenant_retention, &rows, now)?;
+            commands.extend(command);
+            rows.drain(..examined);
+        }
+    }
+    Ok(commands)
+}
+
+/// Examines `rows` until one command is full. Returns the command and the number of rows that it accounts for.
+fn plan_drop(
+    read: &dyn StoreReader,
+    tenant_retention: &TenantRetention,
+    rows: &[(RetainedEventKey, RetainedEvent)],
+    now: Timestamp,
+) -> Result<(Option<DropRetained>, usize), StoreError> {
     let mut events = Vec::new();
     let mut deliveries = 0;
     let mut bytes = 0;
-    let mut last = None;
+    let mut examined = 0;
     for (key, retained) in rows {
-        let need = retention_need(read, tenant_retention, &key, &retained, now)?;
+        let need = retention_need(read, tenant_retention, key, retained, now)?;
         if need == RetentionNeed::Nothing || (need == RetentionNeed::Metadata && !retained.stripped) {
             deliveries += retained.destinations.len();
             if need == RetentionNeed::Metadata {
-                bytes += event_bytes(read, &key)?;
+                bytes += event_bytes(read, key)?;
             }
             let fits = events.is_empty()
                 || (events.len() < limits::UPKEEP_RETAINED_MAX
                     && deliveries <= limits::UPKEEP_ROWS_MAX
                     && bytes <= limits::UPKEEP_BYTES_MAX);
             if !fits {
-                // The command is full. Return a cursor that makes the next call start with this event.
-                return Ok(RetainedEventScanResult {
-                    command: drop_command_if_any(read, tenant_retention, events)?,
-                    next: last,
-                });
+                break;
             }
             events.push(key.seq);
         }
-        last = Some(key.seq);
+        examined += 1;
     }
-    Ok(RetainedEventScanResult {
-        command: drop_command_if_any(read, tenant_retention, events)?,
-        next,
-    })
+    Ok((drop_command_if_any(read, tenant_retention, events)?, examined))
 }
 
 fn event_bytes(read: &dyn StoreReader, key: &RetainedEventKey) -> Result<usize, StoreError> {
