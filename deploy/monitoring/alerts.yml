@@ -228,6 +228,55 @@ groups:
           summary: "The nodes of {{ $labels.job }} have different data: their state digests do not match."
           runbook: runbook.md#damaged-data
 
+      - alert: PushrailSnapshotDoesNotFit
+        # The range keeps the alert firing between two offers of a snapshot.
+        expr: max_over_time(pushrail_snapshot_missing_bytes[5m]) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} needs {{ $value | humanize1024 }}B more disk space to catch up."
+          runbook: runbook.md#a-snapshot-does-not-fit
+
+      - alert: PushrailErasureLate
+        expr: pushrail_erasure_overdue_seconds > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "Erased {{ $labels.kind }} are still on the disk of {{ $labels.instance }} after the deadline."
+          runbook: runbook.md#erasure-is-late
+
+      - alert: PushrailComparisonLate
+        expr: max by (job) (pushrail_verification_overdue_seconds) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The nodes of {{ $labels.job }} have not compared their states on time."
+          runbook: runbook.md#comparison-is-late
+
+      - alert: PushrailScrubLate
+        expr: pushrail_scrub_overdue_seconds > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not checked all of its files for damage on time."
+          runbook: runbook.md#scrub-is-late
+
+      - alert: PushrailRetentionLate
+        expr: max by (job) (pushrail_retention_overdue_seconds) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has not deleted expired data on time."
+          runbook: runbook.md#retention-is-late
+
+      - alert: PushrailSealingLate
+        expr: pushrail_state_unsealed_eras > 0
+        for: 12h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has had a finished era that is not sealed for 12 hours."
+          runbook: runbook.md#sealing-is-late
+
       - alert: PushrailBackupOld
         # A restart resets the backup timestamp to 0, so this rule uses the metric's maximum over the last 26 hours.
         expr: time() - max by (job) (max_over_time(pushrail_backup_timestamp_seconds[26h])) > 25 * 3600

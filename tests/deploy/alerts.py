@@ -30,6 +30,12 @@ SOUND = {
     "pushrail_disk_reserve_bytes": "1000x2880",
     "pushrail_disk_reserve_reached": ZERO,
     "pushrail_state_mismatch": ZERO,
+    "pushrail_snapshot_missing_bytes": ZERO,
+    'pushrail_erasure_overdue_seconds{kind="keys"}': ZERO,
+    "pushrail_verification_overdue_seconds": ZERO,
+    "pushrail_scrub_overdue_seconds": ZERO,
+    "pushrail_retention_overdue_seconds": ZERO,
+    "pushrail_state_unsealed_eras": ZERO,
     # One backup is taken, and a later restart resets the metric to 0.
     "pushrail_backup_timestamp_seconds": "0x1999 120000x99 0x780",
     "pushrail_awaits_resume": ZERO,
@@ -54,6 +60,12 @@ TROUBLE = {
     "DiskFull": {"pushrail_disk_free_bytes": "900x2880"},
     "DiskReserveReached": {"pushrail_disk_reserve_reached": ONE},
     "StatesDiffer": {"pushrail_state_mismatch": ONE},
+    "SnapshotDoesNotFit": {"pushrail_snapshot_missing_bytes": "9000x2878 0 0"},
+    "ErasureLate": {'pushrail_erasure_overdue_seconds{kind="keys"}': "0+60x2880"},
+    "ComparisonLate": {"pushrail_verification_overdue_seconds": "0+60x2880"},
+    "ScrubLate": {"pushrail_scrub_overdue_seconds": "0+60x2880"},
+    "RetentionLate": {"pushrail_retention_overdue_seconds": "0+60x2880"},
+    "SealingLate": {"pushrail_state_unsealed_eras": "0x2159 1x720"},
     "BackupOld": {"pushrail_backup_timestamp_seconds": "60x2880"},
     "AwaitsResume": {"pushrail_awaits_resume": ONE},
     "CertificateEnds": {"pushrail_certificate_end_timestamp_seconds": "900000x2880"},
@@ -68,6 +80,9 @@ def test() -> None:
     with step("alerts: each fires when it should"):
         sections = {"runbook.md#" + title.lower().replace(" ", "-") for title in Page(DEPLOY / "runbook.md").blocks}
         cases = [_case(SOUND, "ALERTS", [])]
+        # Sealing an era may take 11 hours.
+        sealing = {"up": ONE, "pushrail_state_unsealed_eras": "0x2219 1x660"}
+        cases.append(_case(sealing, 'ALERTS{alertstate="firing"}', []))
         for rule in rules():
             assert rule["annotations"]["runbook"] in sections, rule
             name = rule["alert"].removeprefix("Pushrail")
