@@ -3,6 +3,8 @@
 
 mod ack_before_commit;
 
+use pushrail_model::time::Span;
+
 pub(crate) use ack_before_commit::fake_early_acks;
 
 /// A deliberate bug.
@@ -44,4 +46,10 @@ pub fn enable(bug: InjectedBug) {
 #[inline]
 pub fn is_enabled(bug: InjectedBug) -> bool {
     cfg!(feature = "faulty") && ENABLED_BUG.get() == Some(&bug)
+}
+
+/// Returns the shortened length of an era, with which the failure suite sees many eras in one run.
+pub(crate) fn era_length() -> Option<Span> {
+    let seconds = std::env::var("PUSHRAIL_FAULTY_ERA_SECONDS").ok()?.parse().ok()?;
+    (cfg!(feature = "faulty") && seconds > 0).then(|| Span::from_secs(seconds))
 }

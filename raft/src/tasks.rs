@@ -2,6 +2,7 @@
 
 pub(crate) mod clock_monitor;
 pub(crate) mod disk;
+pub(crate) mod eras;
 pub(crate) mod eraser;
 pub(crate) mod reclaimer;
 pub(crate) mod trim;

@@ -56,7 +56,7 @@ impl ClusterRestore {
         for part in survivor.required_paths() {
             copy_into(&part, &copy).map_err(failed)?;
         }
-        let stores = NodeStores::open(&copy, survivor.node(), ScrubPolicy::Never, HintSender::default())
+        let stores = NodeStores::open(&copy, survivor.node(), ScrubPolicy::Never, RocksOptions::default(), HintSender::default())
             .map_err(|error| {
                 let StartError::Damaged { reason, .. } = error else {
                     return error;

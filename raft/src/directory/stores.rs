@@ -38,9 +38,10 @@ impl NodeStores {
         root: &Path,
         node: NodeId,
         scrub: ScrubPolicy,
+        rocks: RocksOptions,
         hints: HintSender,
     ) -> Result<Self, StartError> {
-        Self::open_with(root, node, scrub, hints, |_| {})
+        Self::open_with(root, node, scrub, rocks, hints, |_| {})
     }
 
     /// Like [`NodeStores::open`], but can change the log's options. Tests use it to get many small log files.
@@ -48,6 +49,7 @@ impl NodeStores {
         root: &Path,
         node: NodeId,
         scrub: ScrubPolicy,
+        rocks: RocksOptions,
         hints: HintSender,
         change: impl FnOnce(&mut LogOptions),
     ) -> Result<Self, StartError> {
@@ -71,7 +73,7 @@ impl NodeStores {
                 OpenMode::Existing
             },
             snapshots: dir.snapshots_path(),
-            rocks: RocksOptions::default(),
+            rocks,
             flush: FlushPolicy::default(),
             scrub,
         };
@@ -82,8 +84,8 @@ impl NodeStores {
         dir.mark_creation_complete()?;
         Ok(Self {
             dir,
+            machine: machine.with_log(log.clone()),
             log,
-            machine,
             state,
         })
     }

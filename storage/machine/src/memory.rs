@@ -35,6 +35,7 @@ impl MemoryStore {
                 WriteOp::DeleteRange { table, start, end } => {
                     self.tables[*table as usize].retain(|key, _| key < start || key >= end);
                 }
+                WriteOp::MarkErased { .. } => {}
             }
         }
     }

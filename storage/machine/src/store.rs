@@ -143,6 +143,18 @@ impl Table {
         Self::Transformed,
         Self::WorkingKeys,
     ];
+
+    /// Returns the offset of the event's position in the keys, if the table's rows expire with their event. A store
+    /// may keep such rows apart by age.
+    /// Invariant: the result decides where rows are stored, so it must never change for an existing table.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "`None` is correct for any table")]
+    pub fn seq_offset(self) -> Option<usize> {
+        match self {
+            Self::Events | Self::Transformed => Some(6),
+            Self::Deliveries => Some(10),
+            _ => None,
+        }
+    }
 }
 
 /// The direction of a scan.
@@ -268,6 +280,15 @@ pub enum WriteOp {
         start: Vec<u8>,
         /// The first key kept.
         end: Vec<u8>,
+    },
+    /// Changes no row, but tells the store that the deleted and overwritten rows in a range must leave the disk.
+    MarkErased {
+        /// The table.
+        table: Table,
+        /// The keys.
+        range: KeyRange,
+        /// The index of the log entry that erased them.
+        index: u64,
     },
 }
 

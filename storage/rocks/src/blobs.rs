@@ -15,6 +15,17 @@ const MAGIC: [u8; 8] = [0x37, 0x8f, 0x24, 0, 1, 0, 0, 0];
 const LISTED_FILES_MAX: usize = 16;
 /// The size of the read buffer.
 const BUFFER_BYTES: usize = 256 * 1024;
+/// The most bytes of blob files that are searched. Reading them takes some tens of milliseconds.
+const SEARCHED_BYTES_MAX: u64 = 16 * 1024 * 1024;
+
+/// Whether the blob files in `dir` are small enough to read them all at once.
+pub(crate) fn is_quick_to_search(dir: &Path) -> bool {
+    let mut bytes = 0;
+    list_blob_files(dir).iter().all(|path| {
+        bytes += fs::metadata(path).map_or(0, |file| file.len());
+        bytes <= SEARCHED_BYTES_MAX
+    })
+}
 
 /// Returns the corrupt blob file in `dir`, and the offset of its first unreadable record.
 pub(crate) fn find_corrupt_file(dir: &Path) -> Option<(PathBuf, u64)> {
@@ -54,7 +65,7 @@ pub(crate) fn format_file_names(dir: &Path) -> Option<String> {
 }
 
 /// Returns the blob files in `dir`, oldest first.
-pub(crate) fn list_blob_files(dir: &Path) -> Vec<PathBuf> {
+fn list_blob_files(dir: &Path) -> Vec<PathBuf> {
     let mut files: Vec<PathBuf> = fs::read_dir(dir)
         .into_iter()
         .flatten()
@@ -80,9 +91,9 @@ fn verify_file(path: &Path) -> io::Result<Option<BlobDamage>> {
     let mut head = [0; FILE_HEADER_BYTES];
     file.read_exact(&mut head)?;
     // After the magic number and version, the header has the column family id, a TTL flag, the compression type and two
-    // expiry times. Our ids fit in one byte and our blobs never expire. Only the first byte of the id and the
+    // expiry times. Our ids fit in two bytes and our blobs never expire. Only those bytes of the id and the
     // compression type may therefore be non-zero.
-    let rest = [&head[9..13], &head[14..]].concat();
+    let rest = [&head[10..13], &head[14..]].concat();
     if !head.starts_with(&MAGIC) || rest.iter().any(|byte| *byte != 0) {
         return Ok(Some(BlobDamage::Corrupt(0)));
     }
@@ -156,6 +167,18 @@ mod tests {
     use crate::store::RocksStore;
 
     #[test]
+    fn large_store_is_not_searched() {
+        let dir = tempfile::tempdir().unwrap();
+        for (name, is_quick) in [("1.blob", true), ("2.blob", false)] {
+            File::create(dir.path().join(name))
+                .unwrap()
+                .set_len(SEARCHED_BYTES_MAX)
+                .unwrap();
+            assert_eq!(is_quick_to_search(dir.path()), is_quick);
+        }
+    }
+
+    #[test]
     fn reports_only_corrupt_blob_files() {
         let dir = tempfile::tempdir().unwrap();
         let store = RocksStore::open(dir.path(), &RocksOptions::default()).unwrap();
@@ -183,8 +206,8 @@ mod tests {
             flipped[at] ^= 4;
             fs::write(&file, &flipped).unwrap();
             let found = find_corrupt_file(dir.path());
-            // Bytes 8 and 13 hold the column family id and the compression type, which only RocksDB itself can verify.
-            if at != 8 && at != 13 {
+            // These bytes hold the column family id and the compression type, which only RocksDB itself can verify.
+            if ![8, 9, 13].contains(&at) {
                 let (path, offset) = found.unwrap_or_else(|| panic!("byte {at} is not found"));
                 assert_eq!(path, file);
                 assert!(

@@ -108,7 +108,10 @@ impl RowCache {
                         ..Self::default()
                     };
                 }
-                WriteOp::Put { .. } | WriteOp::Delete { .. } | WriteOp::DeleteRange { .. } => {}
+                WriteOp::Put { .. }
+                | WriteOp::Delete { .. }
+                | WriteOp::DeleteRange { .. }
+                | WriteOp::MarkErased { .. } => {}
             }
         }
         for (key, value) in meta {

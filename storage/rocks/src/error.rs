@@ -8,7 +8,8 @@ use pushrail_machine::store::StoreError;
 use crate::blobs;
 
 /// Like [`store_error_mapper`], but for a read of the database in `dir`. If RocksDB reports corruption without naming a file,
-/// the conversion searches for the corrupt blob file and adds its name to the error.
+/// the conversion searches for the corrupt blob file and adds its name to the error. It does not search a large store,
+/// because the node keeps serving until the error is reported.
 pub(crate) fn read_error_mapper(
     dir: &Path,
     operation: impl Into<String>,
@@ -18,6 +19,12 @@ pub(crate) fn read_error_mapper(
         let text = error.as_ref();
         let named = text.contains(".sst") || text.contains(".blob");
         let damaged = error.kind() == rocksdb::ErrorKind::Corruption && !named;
+        if damaged && !blobs::is_quick_to_search(dir) {
+            return store_error_mapper(format!(
+                "{operation} (a blob file in {} is damaged)",
+                dir.display()
+            ))(error);
+        }
         let operation = match (damaged, damaged.then(|| blobs::find_corrupt_file(dir)).flatten()) {
             (true, Some((path, offset))) => {
                 format!("{operation} ({} is damaged at byte {offset})", path.display())
@@ -39,8 +46,8 @@ pub(crate) fn store_error_mapper(operation: impl Into<String>) -> impl FnOnce(ro
     let operation = operation.into();
     move |error| {
         let text = error.as_ref();
-        // All column families are created with the database, so a missing family means that the MANIFEST file is
-        // truncated.
+        // The original column families are created with the database, so a missing one means that the MANIFEST file
+        // is truncated.
         let is_truncated = text.contains("Column family not found");
         let is_missing = is_truncated || text.contains("No such file") || text.contains("does not exist");
         let operation = if is_truncated {

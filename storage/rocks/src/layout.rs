@@ -3,80 +3,143 @@
 //! Tables are grouped into families by the lifetime of their rows. Within a family, a one-byte key prefix identifies
 //! the table. The prefixes are stored on disk, so they must never change.
 
+use std::borrow::Cow;
+use std::sync::Arc;
+
 use pushrail_machine::store::Table;
 use rocksdb::{
-    BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, LogLevel,
-    LruCacheOptions, Options, WriteBufferManager,
+    BlockBasedIndexType, BlockBasedOptions, BoundColumnFamily, Cache, ColumnFamilyDescriptor,
+    DBCompressionType, DBWithThreadMode, LogLevel, LruCacheOptions, MultiThreaded, Options,
+    WriteBufferManager,
 };
 use rustix::process::{Resource, getrlimit};
 
+use crate::era::Era;
+
+/// A database whose column families can change while it is open.
+pub(crate) type Database = DBWithThreadMode<MultiThreaded>;
+pub(crate) type FamilyHandle<'a> = Arc<BoundColumnFamily<'a>>;
+
+/// The number of levels in a column family, which is RocksDB's default.
+pub(crate) const LEVELS: usize = 7;
 const MIB: usize = 1024 * 1024;
 /// The minimum size of one shard of the block cache.
 const CACHE_SHARD_BYTES: usize = 16 * MIB;
 /// The most table and blob files that a database keeps open. It reopens the others when it reads them.
 const OPEN_FILES_MAX: i32 = 1024;
+/// The same for a process that may open at least `MANY_FILES`. Sealing an era reads all of its blob files in turn, and
+/// a day has about 3,000.
+const OPEN_FILES_MAX_OF_MANY: i32 = 4096;
+const MANY_FILES: u64 = 32 * 1024;
 /// The lowest limit on open files that RocksDB accepts.
 const OPEN_FILES_MIN: i32 = 20;
-/// The fraction of blob files, starting with the oldest, whose live values a compaction moves to new files.
-pub(crate) const BLOB_GC_AGE_CUTOFF: f64 = 0.25;
 /// The minimum size of a value that is stored in a blob file instead of a table file. A 1 KiB payload exceeds this size
 /// even when compressed, so compactions of table files do not have to copy such payloads.
 pub(crate) const BLOB_BYTES_MIN: u64 = 512;
+/// The same for an era. It can be lower, because the values stay in blob files for only a day.
+const ERA_BLOB_BYTES_MIN: u64 = 192;
 
-/// RocksDB's limits on memory and threads.
+/// RocksDB's limits on memory and file sizes.
 #[derive(Clone, Copy, Debug)]
 pub struct RocksOptions {
     /// The total size of all memtables, in bytes. Writers stall if flushing cannot keep up.
     pub memtable_bytes: usize,
     /// The size of the cache for uncompressed blocks, indexes and filters, in bytes.
     pub cache_bytes: usize,
-    /// The number of threads for flushes and compactions.
-    pub background_jobs: i32,
+    /// The size of a full table or blob file. The sizes of levels and compactions are multiples of it.
+    pub file_bytes: u64,
 }
 
-impl Default for RocksOptions {
-    fn default() -> Self {
+impl RocksOptions {
+    /// Divides `bytes` of memory between the memtables and the cache. A store with very little memory also gets small
+    /// files, so that it behaves like a large store on a small disk.
+    pub fn with_memory(bytes: usize) -> Self {
+        let memtable_bytes = (bytes / 8 * 3).min(192 * MIB);
         Self {
-            memtable_bytes: 48 * MIB,
-            cache_bytes: 24 * MIB,
-            // Normally one thread flushes and one compacts. RocksDB uses the third thread when compaction falls behind,
-            // for example while a long rewrite of the database's files occupies the second thread.
-            background_jobs: 3,
+            memtable_bytes,
+            cache_bytes: bytes - memtable_bytes,
+            file_bytes: if bytes < 32 * MIB { bytes / 32 } else { 64 * MIB } as u64,
         }
     }
 }
 
+impl Default for RocksOptions {
+    fn default() -> Self {
+        Self::with_memory(128 * MIB)
+    }
+}
+
 /// A column family, which groups tables whose rows have a similar lifetime.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TableFamily {
     /// Configuration: few rows, which are rarely written.
     Config,
     /// Rows that are written and deleted with every delivery. Most tombstones are created here.
     Queue,
-    /// Events, which are written once, read a few times and deleted in ranges. Large values are stored in blob files.
+    /// The events from before the first era. Large values are stored in blob files.
     Events,
     /// The attempt log, which is appended to and deleted by day.
     Attempts,
+    /// The events and deliveries of one era.
+    Era(Era),
 }
 
 impl TableFamily {
-    pub(crate) const ALL: [Self; 4] = [Self::Config, Self::Queue, Self::Events, Self::Attempts];
+    /// Returns the families of a store with these eras, in order.
+    pub(crate) fn all(eras: &[Era]) -> impl Iterator<Item = Self> {
+        let original = [Self::Config, Self::Queue, Self::Events, Self::Attempts];
+        original.into_iter().chain(eras.iter().copied().map(Self::Era))
+    }
 
-    pub(crate) fn name(self) -> &'static str {
+    /// Returns the name under which the family is stored.
+    pub fn name(self) -> Cow<'static, str> {
         match self {
-            Self::Config => "config",
-            Self::Queue => "queue",
-            Self::Events => "events",
-            Self::Attempts => "attempts",
+            Self::Config => "config".into(),
+            Self::Queue => "queue".into(),
+            Self::Events => "events".into(),
+            Self::Attempts => "attempts".into(),
+            Self::Era(Era { first_index, day }) => format!("era-{day}-{first_index}").into(),
         }
+    }
+
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
+        let Some(numbers) = name.strip_prefix("era-") else {
+            return Self::all(&[]).find(|family| family.name() == name);
+        };
+        let (day, first_index) = numbers.split_once('-')?;
+        Some(Self::Era(Era {
+            first_index: first_index.parse().ok()?,
+            day: day.parse().ok()?,
+        }))
+    }
+
+    /// Returns the era, if this family is one.
+    pub fn era(self) -> Option<Era> {
+        if let Self::Era(era) = self {
+            Some(era)
+        } else {
+            None
+        }
+    }
+
+    /// Returns RocksDB's handle, or `None` for an era that has been dropped.
+    pub(crate) fn handle(self, db: &Database) -> Option<FamilyHandle<'_>> {
+        db.cf_handle(&self.name())
+    }
+
+    /// Returns the handle of an original family, or of an era while the list of eras is locked.
+    pub(crate) fn expect_handle(self, db: &Database) -> FamilyHandle<'_> {
+        self.handle(db).expect("the family is not dropped")
     }
 }
 
 /// The key prefix of the store's metadata rows in [`TableFamily::Config`], such as the applied index and the
 /// membership.
 pub(crate) const META: u8 = 0;
+/// The key prefix of the markers of erased ranges in [`TableFamily::Config`].
+pub(crate) const ERASED: u8 = 254;
 
-/// Returns a table's column family and key prefix.
+/// Returns a table's original column family and its key prefix.
 pub(crate) fn family_and_prefix(table: Table) -> (TableFamily, u8) {
     match table {
         Table::Meta => (TableFamily::Config, 1),
@@ -133,8 +196,21 @@ pub(crate) const QUEUE_DYNAMIC: [(&str, &str); 1] = [
     ("min_tombstones_for_range_conversion", "64"),
 ];
 
+/// The number of level 0 files at which they are compacted.
+pub(crate) const LEVEL0_FILES: u8 = 8;
+
+/// The options of an era that receives no new events. RocksDB leaves its files alone until `merge_late_changes` sizes
+/// its levels, and it never stalls writes.
+pub(crate) const FINISHED_ERA_OPTIONS: [(&str, &str); 4] = [
+    ("enable_blob_files", "false"),
+    ("disable_auto_compactions", "true"),
+    ("level0_slowdown_writes_trigger", "10000"),
+    ("level0_stop_writes_trigger", "10000"),
+];
+
 /// The resources that a database's column families share.
 pub(crate) struct SharedResources {
+    pub(crate) options: RocksOptions,
     pub(crate) cache: Cache,
     pub(crate) memtables: WriteBufferManager,
 }
@@ -142,6 +218,7 @@ pub(crate) struct SharedResources {
 impl SharedResources {
     pub(crate) fn new(options: &RocksOptions) -> Self {
         Self {
+            options: *options,
             cache: Cache::new_lru_cache_opts(&block_cache_options(options.cache_bytes)),
             // `true` stalls writers when the memtables are full. Otherwise, memory use would double while flushes lag
             // behind.
@@ -162,7 +239,7 @@ fn block_cache_options(bytes: usize) -> LruCacheOptions {
 }
 
 /// Returns the database-wide options.
-pub(crate) fn database_options(options: &RocksOptions, shared: &SharedResources) -> Options {
+pub(crate) fn database_options(shared: &SharedResources) -> Options {
     let mut db = with_open_file_limit();
     db.create_if_missing(true);
     db.create_missing_column_families(true);
@@ -171,7 +248,11 @@ pub(crate) fn database_options(options: &RocksOptions, shared: &SharedResources)
     db.set_atomic_flush(true);
     db.set_write_buffer_manager(&shared.memtables);
     db.set_paranoid_checks(true);
-    db.set_max_background_jobs(options.background_jobs);
+    // Normally one thread flushes and one compacts. RocksDB uses the third thread when compaction falls behind, for
+    // example while a long rewrite of the database's files occupies the second thread.
+    db.set_max_background_jobs(3);
+    // Each start reads the whole manifest, and each checkpoint copies it. By default, it grows to a gigabyte.
+    db.set_max_manifest_file_size(4 * MIB);
     // Sync large files incrementally, so that the Raft log's fsync does not wait behind them.
     db.set_bytes_per_sync(MIB as u64);
     db.set_keep_log_file_num(4);
@@ -185,9 +266,14 @@ pub(crate) fn database_options(options: &RocksOptions, shared: &SharedResources)
 /// with them, because by default RocksDB keeps all of its files open.
 pub(crate) fn with_open_file_limit() -> Options {
     let process_limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    let files_max = if process_limit < MANY_FILES {
+        OPEN_FILES_MAX
+    } else {
+        OPEN_FILES_MAX_OF_MANY
+    };
     let files = i32::try_from(process_limit / 4)
         .unwrap_or(i32::MAX)
-        .clamp(OPEN_FILES_MIN, OPEN_FILES_MAX);
+        .clamp(OPEN_FILES_MIN, files_max);
     let mut db = Options::default();
     db.set_max_open_files(files);
     // Each shard of the file cache rounds its capacity up, so the default of 64 shards would exceed a low limit.
@@ -196,44 +282,63 @@ pub(crate) fn with_open_file_limit() -> Options {
 }
 
 /// Returns all column families with their options. RocksDB's `default` family stays empty.
-pub(crate) fn family_descriptors(
-    options: &RocksOptions,
-    shared: &SharedResources,
-) -> Vec<ColumnFamilyDescriptor> {
-    let default = ColumnFamilyDescriptor::new("default", base_options(options, shared, 4 * 1024));
-    let ours = TableFamily::ALL
-        .into_iter()
-        .map(|family| ColumnFamilyDescriptor::new(family.name(), family_options(family, options, shared)));
+pub(crate) fn family_descriptors(shared: &SharedResources, eras: &[Era]) -> Vec<ColumnFamilyDescriptor> {
+    let default = ColumnFamilyDescriptor::new("default", base_options(shared, 4 * 1024));
+    let finished = FINISHED_ERA_OPTIONS
+        .map(|(name, value)| format!("{name}={value}"))
+        .join(";");
+    let ours = TableFamily::all(eras).map(|family| {
+        let mut options = family_options(family, shared);
+        if family.era().is_some_and(|era| Some(&era) != eras.last()) {
+            options = options
+                .get_options_from_string(&finished)
+                .expect("the options are valid");
+        }
+        ColumnFamilyDescriptor::new(family.name(), options)
+    });
     std::iter::once(default).chain(ours).collect()
 }
 
-fn family_options(family: TableFamily, options: &RocksOptions, shared: &SharedResources) -> Options {
+/// Returns the options of a family. An era gets those for receiving events.
+pub(crate) fn family_options(family: TableFamily, shared: &SharedResources) -> Options {
     match family {
-        TableFamily::Config => base_options(options, shared, 4 * 1024),
+        TableFamily::Config => base_options(shared, 4 * 1024),
         // Ordinary compactions, which writes trigger, are enough to remove this family's tombstones. Periodic
-        // compaction stays off, because it would rewrite a month of deliveries only to save a few milliseconds when a
+        // compaction stays off, because it would rewrite a month of indexes only to save a few milliseconds when a
         // shard moves.
-        TableFamily::Queue => base_options(options, shared, 8 * 1024),
-        TableFamily::Events => {
-            let mut events = base_options(options, shared, 16 * 1024);
-            events.set_enable_blob_files(true);
-            events.set_min_blob_size(BLOB_BYTES_MIN);
-            events.set_blob_file_size(64 * MIB as u64);
-            // Payloads are compressed when they are published, so compressing them again would waste CPU.
-            events.set_blob_compression_type(DBCompressionType::None);
-            events.set_enable_blob_gc(true);
-            events.set_blob_gc_age_cutoff(BLOB_GC_AGE_CUTOFF);
-            // RocksDB's forced blob garbage collection stays off, because it does not check for free disk space.
-            // `reclaim.rs` collects the garbage instead.
-            events
-        }
+        TableFamily::Queue => base_options(shared, 8 * 1024),
+        TableFamily::Events => blob_options(shared, BLOB_BYTES_MIN),
         // The block size is a compromise. Larger blocks compress better, but the `explain` query reads a whole block
         // for each delivery.
-        TableFamily::Attempts => base_options(options, shared, 16 * 1024),
+        TableFamily::Attempts => base_options(shared, 16 * 1024),
+        TableFamily::Era(_) => {
+            let mut era = blob_options(shared, ERA_BLOB_BYTES_MIN);
+            // There can be hundreds of eras, so one that gets few writes must use little memory.
+            era.set_memtable_prefix_bloom_ratio(0.0);
+            era.set_arena_block_size(32 * 1024);
+            // By default, RocksDB would rewrite an era 30 days after any change to it.
+            era.set_ttl(0);
+            era
+        }
     }
 }
 
-fn base_options(options: &RocksOptions, shared: &SharedResources, block_bytes: usize) -> Options {
+fn blob_options(shared: &SharedResources, blob_bytes_min: u64) -> Options {
+    let mut family = base_options(shared, 16 * 1024);
+    family.set_enable_blob_files(true);
+    family.set_min_blob_size(blob_bytes_min);
+    family.set_blob_file_size(shared.options.file_bytes);
+    // Payloads are compressed when they are published, so compressing them again would waste CPU.
+    family.set_blob_compression_type(DBCompressionType::None);
+    // Only `move_blobs` raises the cutoff. RocksDB would move the oldest values again and again, just before they
+    // expire, and without checking for free disk space.
+    family.set_enable_blob_gc(true);
+    family.set_blob_gc_age_cutoff(0.0);
+    family
+}
+
+fn base_options(shared: &SharedResources, block_bytes: usize) -> Options {
+    let options = &shared.options;
     let mut blocks = BlockBasedOptions::default();
     blocks.set_block_cache(&shared.cache);
     blocks.set_block_size(block_bytes);
@@ -261,9 +366,13 @@ fn base_options(options: &RocksOptions, shared: &SharedResources, block_bytes: u
     family.set_memtable_whole_key_filtering(true);
     // Compaction is most of a busy node's work. To compact less often, let more level 0 files accumulate than RocksDB
     // does by default.
-    family.set_level_zero_file_num_compaction_trigger(8);
+    family.set_level_zero_file_num_compaction_trigger(LEVEL0_FILES.into());
     family.set_level_zero_slowdown_writes_trigger(24);
     family.set_level_zero_stop_writes_trigger(40);
+    family.set_target_file_size_base(options.file_bytes);
+    family.set_max_bytes_for_level_base(4 * options.file_bytes);
+    // Small compactions need little free space, and keep the rewrite of one row from spreading to many files.
+    family.set_max_compaction_bytes(4 * options.file_bytes);
     family.set_compression_type(DBCompressionType::Lz4);
     family.set_bottommost_compression_type(DBCompressionType::Zstd);
     // Use zstd's default window and strategy. Choose the fast compression level 1, because the database has few LSM
@@ -288,7 +397,7 @@ mod tests {
             .collect();
 
         assert_eq!(bytes.len(), Table::ALL.len());
-        assert!(bytes.insert(META));
+        assert!(bytes.insert(META) && bytes.insert(ERASED));
         // A scan uses the prefix plus one as its upper bound, which must not overflow.
         assert!(!bytes.contains(&u8::MAX));
     }

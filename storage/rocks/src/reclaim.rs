@@ -1,30 +1,26 @@
 //! Returns the space of deleted rows to the file system. This needs explicit compactions, because RocksDB compacts only
 //! when it receives writes, and a cluster with a full disk accepts no writes.
 //!
-//! There are two steps. Compacting a column family drops its deleted rows, and the blob files that have no live values.
-//! Collecting blobs then moves the live values out of partly deleted blob files. Both steps write new files before they
-//! free old ones, so the caller limits the disk space that they may use.
+//! Compacting a column family drops its deleted rows, and the blob files that have no live values. Collecting blobs
+//! then moves the live values out of partly deleted blob files, and sealing an era moves all of them into table files.
+//! These steps write new files before they free old ones, so the caller limits the disk space that they may use.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{MutexGuard, TryLockError};
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use pushrail_machine::store::{StoreError, Table, WriteOp};
 use rocksdb::{BottommostLevelCompaction, properties};
 
-use crate::error::{read_error_mapper, store_error_mapper};
-use crate::layout::{BLOB_BYTES_MIN, BLOB_GC_AGE_CUTOFF, TableFamily, family_and_prefix};
-use crate::rewrite::SequenceNumber;
+use crate::compaction::SequenceNumber;
+use crate::era::{self, Era};
+use crate::files::BlobFile;
+use crate::layout::{BLOB_BYTES_MIN, LEVELS, TableFamily, family_and_prefix};
 use crate::store::RocksStore;
-use crate::view::{family_handle, read_options};
 
 const MIB: u64 = 1024 * 1024;
-/// Limits on the input bytes of one compaction. `PIECE_BYTES_DEFAULT` is RocksDB's default, and `PIECE_BYTES` is the
-/// smaller limit that applies while space is reclaimed.
-const PIECE_BYTES_DEFAULT: u64 = 25 * 64 * MIB;
-const PIECE_BYTES: u64 = 256 * MIB;
-/// The maximum number of bytes that one compaction is expected to write. RocksDB can exceed `PIECE_BYTES`, because a
-/// compaction must include a file and the ten files that it overlaps, or all of level 0 and the next level.
-const PIECE_OUTPUT_BYTES: u64 = 768 * MIB;
+/// The most files that one compaction is expected to write. It must include a file and the ten files that it overlaps,
+/// or all of level 0 and the next level.
+const COMPACTION_FILES_MAX: u64 = 12;
 /// The size of the reference that a table file stores in place of a value that is in a blob file.
 const BLOB_REFERENCE_BYTES: usize = 32;
 
@@ -33,31 +29,33 @@ const BLOB_REFERENCE_BYTES: usize = 32;
 pub enum ReclaimOutcome {
     /// Files were rewritten.
     Done,
-    /// Nothing is worth rewriting, or the same files are already being rewritten to erase data.
+    /// Nothing is worth rewriting, or another large rewrite is running.
     Skipped,
     /// The step needs more free space than the caller allowed.
     InsufficientSpace,
 }
 
-/// Tracks which column families may still contain deleted rows. Each family has two sequence numbers: the last commit
-/// that deleted rows, and the last commit whose deleted rows a compaction has removed.
+/// The column families with deletions that nobody has looked at yet, and the last commit that deleted rows from each.
 #[derive(Default)]
-pub(crate) struct DeletionTracker {
-    last: [AtomicU64; TableFamily::ALL.len()],
-    compacted: [AtomicU64; TableFamily::ALL.len()],
+pub(crate) struct DeletionTracker(Mutex<BTreeMap<TableFamily, u64>>);
+
+impl DeletionTracker {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<TableFamily, u64>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 impl RocksStore {
-    /// Whether rows of this family may have been deleted since [`RocksStore::compact_deleted`] last ran.
-    pub fn has_uncompacted_deletions(&self, column_family: TableFamily) -> bool {
-        let DeletionTracker { last, compacted } = self.deletion_tracker();
-        last[column_family as usize].load(Ordering::Relaxed)
-            > compacted[column_family as usize].load(Ordering::Relaxed)
+    /// Whether rows of this family may have been deleted since it was last compacted or measured.
+    pub fn has_new_deletions(&self, family: TableFamily) -> bool {
+        self.deletion_tracker().lock().contains_key(&family)
     }
 
-    /// Returns the size of a column family's table files. Compacting the family rewrites up to this many bytes.
-    pub fn sst_file_bytes(&self, column_family: TableFamily) -> Result<u64, StoreError> {
-        self.int_property(Some(column_family), properties::LIVE_SST_FILES_SIZE)
+    /// Records that the family's deletions up to `sequence` have been compacted or measured.
+    pub(crate) fn acknowledge_deletions(&self, family: TableFamily, sequence: SequenceNumber) {
+        self.deletion_tracker()
+            .lock()
+            .retain(|each, last| *each != family || *last > sequence.0);
     }
 
     /// Compacts a column family to drop the rows that were deleted up to `sequence`, using at most `available_bytes` of
@@ -65,46 +63,41 @@ impl RocksStore {
     /// compaction keeps the rows that an open view can see.
     pub fn compact_deleted(
         &self,
-        column_family: TableFamily,
+        family: TableFamily,
         sequence: SequenceNumber,
         available_bytes: u64,
     ) -> Result<ReclaimOutcome, StoreError> {
-        self.run_cancellable(|| {
-            let Some(_alone) = self.try_lock_blob_gc_cutoff() else {
-                return Ok(ReclaimOutcome::Skipped);
-            };
-            let before = self.sst_file_bytes(column_family)?;
+        self.run_alone(|| {
+            let before = self.sst_file_bytes(family)?;
             self.flush_unless_cancelled()?;
             let available_bytes =
-                available_bytes.saturating_sub(self.sst_file_bytes(column_family)?.saturating_sub(before));
-            if self.estimate_compaction_output_bytes(column_family, available_bytes)? > available_bytes {
+                available_bytes.saturating_sub(self.sst_file_bytes(family)?.saturating_sub(before));
+            if self.estimate_compaction_output_bytes(family, available_bytes)? > available_bytes {
                 return Ok(ReclaimOutcome::InsufficientSpace);
             }
-            self.compact_in_pieces(column_family, 0.0)?;
-            self.deletion_tracker().compacted[column_family as usize].store(sequence.0, Ordering::Relaxed);
+            self.compact(family, None, BottommostLevelCompaction::ForceOptimized)?;
+            self.reset_options_if_finished(family)?;
+            self.acknowledge_deletions(family, sequence);
             Ok(ReclaimOutcome::Done)
         })
     }
 
-    /// Rewrites the oldest blob files, if doing so frees at least one byte for every `cost_max` bytes written. The
-    /// caller repeats the call as long as it returns [`ReclaimOutcome::Done`].
+    /// Rewrites a family's oldest blob files, if doing so frees at least one byte for every `cost_max` bytes written.
+    /// The caller repeats the call as long as it returns [`ReclaimOutcome::Done`].
     pub fn collect_blob_garbage(
         &self,
+        family: TableFamily,
         cost_max: u64,
         available_bytes: u64,
     ) -> Result<ReclaimOutcome, StoreError> {
-        self.run_cancellable(|| {
-            let Some(_alone) = self.try_lock_blob_gc_cutoff() else {
-                return Ok(ReclaimOutcome::Skipped);
-            };
-            let files = self.blob_files()?;
-            let worthwhile =
-                files_worth_rewriting(&files, self.sst_file_bytes(TableFamily::Events)?, cost_max);
+        self.run_alone(|| {
+            let files = self.blob_files(family)?;
+            let worthwhile = files_worth_rewriting(&files, self.sst_file_bytes(family)?, cost_max);
             if worthwhile.is_empty() {
                 return Ok(ReclaimOutcome::Skipped);
             }
             let available_bytes = available_bytes
-                .saturating_sub(self.estimate_compaction_output_bytes(TableFamily::Events, available_bytes)?);
+                .saturating_sub(self.estimate_compaction_output_bytes(family, available_bytes)?);
             let count = count_files_fitting_free_space(worthwhile, available_bytes);
             if count == 0 {
                 return Ok(ReclaimOutcome::InsufficientSpace);
@@ -112,142 +105,123 @@ impl RocksStore {
             // RocksDB multiplies the share by the number of files and rounds down. Add half a file so that the result
             // is exactly `count`.
             let share = (count as f64 + 0.5) / files.len() as f64;
-            self.compact_in_pieces(TableFamily::Events, share.min(1.0))?;
+            self.move_blobs(family, share.min(1.0))?;
+            Ok(ReclaimOutcome::Done)
+        })
+    }
+
+    /// Seals a finished era: moves its values from blob files into sorted table files. Each row can then be rewritten
+    /// with only its own file. The blob files are freed at the end, so this needs space for a copy of the era.
+    pub fn seal_era(&self, era: TableFamily, available_bytes: u64) -> Result<ReclaimOutcome, StoreError> {
+        self.run_alone(|| {
+            let files = self.blob_files(era)?;
+            if files.is_empty() {
+                return Ok(ReclaimOutcome::Skipped);
+            }
+            let live_bytes: u64 = files.iter().map(|file| file.live_bytes).sum();
+            if live_bytes + self.compaction_output_bytes_max(era)? > available_bytes {
+                return Ok(ReclaimOutcome::InsufficientSpace);
+            }
+            tracing::info!(era = %era.name(), bytes = live_bytes, "sealing an era");
+            self.move_blobs(era, 1.0)?;
             Ok(ReclaimOutcome::Done)
         })
     }
 
     /// Records which column families a commit deleted rows from.
-    pub(crate) fn record_commit_deletions(&self, changes: &[WriteOp]) {
-        let mut deleted = [false; TableFamily::ALL.len()];
-        for column_family in changes.iter().filter_map(family_to_reclaim) {
-            deleted[column_family as usize] = true;
+    pub(crate) fn record_commit_deletions(&self, eras: &[Era], changes: &[WriteOp]) {
+        let sequence = self.last_commit_sequence().0;
+        let mut deletions = self.deletion_tracker().lock();
+        for (table, start, end) in changes.iter().filter_map(range_to_reclaim) {
+            deletions.extend(
+                era::families_for_range(eras, table, start, Some(end)).map(|family| (family, sequence)),
+            );
         }
-        for column_family in TableFamily::ALL
+    }
+
+    /// Assumes that rows were deleted from every family that has files above its lowest level.
+    pub(crate) fn record_deletions_before_open(&self) -> Result<(), StoreError> {
+        for family in self
+            .families()
             .into_iter()
-            .filter(|column_family| deleted[*column_family as usize])
+            .filter(|family| *family != TableFamily::Config)
         {
-            self.record_family_deletion(column_family);
-        }
-    }
-
-    pub(crate) fn record_family_deletion(&self, column_family: TableFamily) {
-        self.deletion_tracker().last[column_family as usize]
-            .store(self.last_commit_sequence().0, Ordering::Relaxed);
-    }
-
-    fn try_lock_blob_gc_cutoff(&self) -> Option<MutexGuard<'_, ()>> {
-        match self.rewrite_tracker().blob_cutoff.try_lock() {
-            Ok(guard) => Some(guard),
-            Err(TryLockError::Poisoned(poisoned)) => Some(poisoned.into_inner()),
-            Err(TryLockError::WouldBlock) => None,
-        }
-    }
-
-    /// Compacts a whole column family in small pieces. Also moves the live values out of the oldest blob files;
-    /// `blob_share` is the fraction of blob files to rewrite.
-    fn compact_in_pieces(&self, column_family: TableFamily, blob_share: f64) -> Result<(), StoreError> {
-        let tune = |piece_bytes: u64, blob_share| {
-            if column_family == TableFamily::Events {
-                self.set_blob_gc_cutoff(blob_share)?;
+            for level in 0..LEVELS - 1 {
+                if self.int_property(Some(family), properties::num_files_at_level(level))? > 0 {
+                    self.deletion_tracker().lock().insert(family, 0);
+                }
             }
-            let bytes = piece_bytes.to_string();
-            self.db()
-                .set_options_cf(
-                    family_handle(self.db(), column_family),
-                    &[("max_compaction_bytes", bytes.as_str())],
-                )
-                .map_err(store_error_mapper("set RocksDB's maximum compaction size"))
-        };
-        tune(PIECE_BYTES, blob_share)?;
-        self.compact(column_family, None, BottommostLevelCompaction::ForceOptimized)?;
-        tune(PIECE_BYTES_DEFAULT, BLOB_GC_AGE_CUTOFF)
+        }
+        Ok(())
     }
 
-    /// Estimates how many bytes of table files a compaction writes before it frees any space. The estimate is normally
-    /// the files' current size. If that exceeds `available_bytes`, the function measures the live rows instead, which
-    /// gives a lower estimate when most rows have been deleted.
+    fn run_alone(
+        &self,
+        work: impl FnOnce() -> Result<ReclaimOutcome, StoreError>,
+    ) -> Result<ReclaimOutcome, StoreError> {
+        match self.compactions().try_lock_large_rewrite() {
+            Some(_alone) => self.run_cancellable(work),
+            None => Ok(ReclaimOutcome::Skipped),
+        }
+    }
+
+    /// Returns the most bytes of table files that a compaction writes before it frees any space.
+    pub(crate) fn compaction_output_bytes_max(&self, family: TableFamily) -> Result<u64, StoreError> {
+        // Add a megabyte for RocksDB's manifest and options files.
+        Ok(MIB
+            + self
+                .sst_file_bytes(family)?
+                .min(COMPACTION_FILES_MAX * self.shared().options.file_bytes))
+    }
+
+    /// Like [`RocksStore::compaction_output_bytes_max`]. If that exceeds `available_bytes`, measures the live rows
+    /// instead, which gives a lower estimate when most rows have been deleted.
     fn estimate_compaction_output_bytes(
         &self,
-        column_family: TableFamily,
+        family: TableFamily,
         available_bytes: u64,
     ) -> Result<u64, StoreError> {
-        // Add a megabyte for RocksDB's manifest and options files.
-        let at_most = MIB + self.sst_file_bytes(column_family)?.min(PIECE_OUTPUT_BYTES);
+        let at_most = self.compaction_output_bytes_max(family)?;
         if at_most <= available_bytes {
             return Ok(at_most);
         }
-        let mut options = read_options();
-        options.fill_cache(false);
-        let mut rows = self
-            .db()
-            .raw_iterator_cf_opt(family_handle(self.db(), column_family), options);
-        rows.seek_to_first();
-        let mut bytes = MIB;
-        while let Some((key, value)) = rows.item()
-            && bytes <= available_bytes
-        {
-            let is_blob = column_family == TableFamily::Events && value.len() as u64 >= BLOB_BYTES_MIN;
-            bytes += (key.len()
-                + if is_blob {
-                    BLOB_REFERENCE_BYTES
-                } else {
-                    value.len()
-                }) as u64;
-            rows.next();
-        }
-        rows.status().map_err(read_error_mapper(
-            self.db().path(),
-            "measure the size of the live rows",
-        ))?;
-        Ok(bytes)
-    }
-
-    /// Lists the blob files, oldest first. This parses a text property, because RocksDB's C interface has no other way
-    /// to report how much garbage each file contains.
-    fn blob_files(&self) -> Result<Vec<BlobFile>, StoreError> {
-        let text = self
-            .db()
-            .property_value_cf(
-                family_handle(self.db(), TableFamily::Events),
-                properties::SSTABLES,
-            )
-            .map_err(store_error_mapper("list the blob files"))?
-            .unwrap_or_default();
-        let lines = text.lines().filter(|line| line.starts_with("blob_file_number: "));
-        let files = lines.filter_map(|line| {
-            let number = |name| line.split_once(name)?.1.split(' ').next()?.parse::<u64>().ok();
-            let garbage_bytes = number("garbage_blob_bytes: ")?;
-            Some(BlobFile {
-                live_bytes: number("total_blob_bytes: ")?.saturating_sub(garbage_bytes),
-                garbage_bytes,
-            })
-        });
-        Ok(files.collect())
+        let has_blobs = self.blob_file_bytes(family)? > 0;
+        let value_bytes = |value: &[u8]| {
+            let is_blob = has_blobs && value.len() as u64 >= BLOB_BYTES_MIN;
+            if is_blob {
+                BLOB_REFERENCE_BYTES
+            } else {
+                value.len()
+            }
+        };
+        Ok(MIB + self.sum_live_rows(family, available_bytes, value_bytes)?)
     }
 }
 
-/// Returns the column family in which `change` frees enough space to justify a compaction, if any. Deleting the
-/// short-lived rows of each delivery or batch does not count: those rows are small, and the traffic that writes them
-/// also triggers their compaction.
-fn family_to_reclaim(change: &WriteOp) -> Option<TableFamily> {
-    match change {
+/// Returns the range in which `change` frees enough space to justify a compaction, if any. Deleting the short-lived
+/// rows of each delivery or batch does not count: those rows are small, and the traffic that writes them also triggers
+/// their compaction.
+fn range_to_reclaim(change: &WriteOp) -> Option<(Table, &[u8], &[u8])> {
+    let (table, start, end) = match change {
         // A `RetainedEvents` row is written when an event's payload is removed. The removal overwrites the event's row,
-        // so it frees space although no row is deleted.
-        WriteOp::Put { table, .. } => (*table == Table::RetainedEvents).then_some(TableFamily::Events),
-        WriteOp::Delete { table, .. } | WriteOp::DeleteRange { table, .. } => {
-            let (column_family, _) = family_and_prefix(*table);
-            let is_retained = matches!(column_family, TableFamily::Events | TableFamily::Attempts)
-                || matches!(table, Table::Deliveries | Table::DeadLetters | Table::Idempotency);
-            is_retained.then_some(column_family)
-        }
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct BlobFile {
-    live_bytes: u64,
-    garbage_bytes: u64,
+        // which has the same key, so it frees space although no row is deleted.
+        WriteOp::Put {
+            table: Table::RetainedEvents,
+            key,
+            ..
+        } => (Table::Events, key, key),
+        WriteOp::Delete { table, key } => (*table, key, key),
+        WriteOp::DeleteRange { table, start, end } => (*table, start, end),
+        WriteOp::Put { .. } | WriteOp::MarkErased { .. } => return None,
+    };
+    let is_retained = matches!(
+        family_and_prefix(table).0,
+        TableFamily::Events | TableFamily::Attempts
+    ) || matches!(
+        table,
+        Table::Deliveries | Table::DeadLetters | Table::EventIndex | Table::Idempotency
+    );
+    is_retained.then_some((table, start, end))
 }
 
 /// Returns the oldest `files` that are worth rewriting. The result is the longest prefix of the list that frees enough

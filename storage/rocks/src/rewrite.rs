@@ -1,178 +1,216 @@
-//! Rewrites the files of some tables, so that overwritten and deleted rows are removed from disk.
+//! Rewrites the files that hold erased rows, so that their old versions are removed from disk.
 //!
-//! A compaction keeps the rows that an open view can see, so the caller first waits for older views to end.
+//! A commit records each erased range in a *marker* row, which is deleted once the range has been rewritten. Markers
+//! describe this store's files, so they belong to no table and are not compared between nodes, but checkpoints include
+//! them. A marker's key has the family's name, a zero byte, the range's start and end, and the erasure's log index. Its
+//! value is the length of the start.
 
-use std::collections::BTreeSet;
-use std::io;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 
-use pushrail_machine::store::{StoreError, Table};
-use rocksdb::{BottommostLevelCompaction, CompactOptions};
+use pushrail_machine::store::{KeyRange, StoreError, Table};
+use rocksdb::{BottommostLevelCompaction, Range, WriteBatch};
 
-use crate::blobs;
+use crate::era::{self, Era};
 use crate::error::store_error_mapper;
-use crate::layout::{BLOB_GC_AGE_CUTOFF, TableFamily, family_and_prefix};
+use crate::files::added_bytes;
+use crate::layout::{ERASED, TableFamily};
+use crate::scan::stored_bounds;
 use crate::store::RocksStore;
-use crate::view::family_handle;
+use crate::view::read_options;
 
-/// The most bytes of table files that one compaction writes before it frees any space. This is RocksDB's own limit,
-/// rounded up.
-const COMPACTION_BYTES: u64 = 2 << 30;
+/// The most markers that one write deletes.
+const MARKERS_PER_WRITE: usize = 4096;
 
-/// A RocksDB sequence number, which orders the commits of one store.
-#[derive(Clone, Copy, Debug)]
-pub struct SequenceNumber(pub(crate) u64);
+/// A range of one family's stored keys whose files must be rewritten.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RewriteStep {
+    family: TableFamily,
+    start: Vec<u8>,
+    end: Vec<u8>,
+}
 
-/// Tracks a store's running rewrites and their cancellation.
-#[derive(Default)]
-pub(crate) struct RewriteTracker {
-    running: AtomicUsize,
-    cancelled: AtomicBool,
-    /// Locked while an operation overrides RocksDB's blob age cutoff, the fraction of blob files that a compaction
-    /// rewrites.
-    pub(crate) blob_cutoff: Mutex<()>,
+/// The result of a [`RewriteStep`].
+#[derive(Debug)]
+pub struct RewrittenFiles {
+    /// The files that may hold old rows. RocksDB deletes each one after its last reader has finished. If a file
+    /// remains, the caller repeats the step.
+    pub replaced: Vec<PathBuf>,
+    /// The size of the new files.
+    pub bytes: u64,
+}
+
+impl RewriteStep {
+    /// Returns one step for each family that may hold rows of `range`.
+    pub(crate) fn split(eras: &[Era], table: Table, range: &KeyRange) -> Vec<Self> {
+        let families = era::families_for_range(eras, table, &range.start, range.end.as_deref());
+        let step = |family| {
+            let (start, end) = stored_bounds(table, range);
+            Self { family, start, end }
+        };
+        families.map(step).collect()
+    }
+
+    /// Returns the key and value of this step's marker.
+    pub(crate) fn to_marker(&self, index: u64) -> (Vec<u8>, [u8; 8]) {
+        let key = [
+            &self.marker_prefix(&self.start)[..],
+            &self.end,
+            &index.to_be_bytes(),
+        ]
+        .concat();
+        (key, (self.start.len() as u64).to_be_bytes())
+    }
+
+    fn marker_prefix(&self, start: &[u8]) -> Vec<u8> {
+        [&[ERASED], self.family.name().as_bytes(), &[0], start].concat()
+    }
+
+    fn from_marker(key: &[u8], value: &[u8]) -> Option<(Self, u64)> {
+        let (key, index) = key.get(1..)?.split_last_chunk()?;
+        let mut parts = key.splitn(2, |byte| *byte == 0);
+        let family = TableFamily::from_name(str::from_utf8(parts.next()?).ok()?)?;
+        let start_bytes = usize::try_from(u64::from_be_bytes(value.try_into().ok()?)).ok()?;
+        let (start, end) = parts.next()?.split_at_checked(start_bytes)?;
+        let (start, end) = (start.to_vec(), end.to_vec());
+        Some((Self { family, start, end }, u64::from_be_bytes(*index)))
+    }
 }
 
 impl RocksStore {
-    /// Returns the sequence number of the last commit.
-    pub fn last_commit_sequence(&self) -> SequenceNumber {
-        SequenceNumber(self.view().sequence())
+    /// Returns the steps that rewrite `tables` completely.
+    pub fn plan_table_rewrite(&self, tables: &[Table]) -> Result<Vec<RewriteStep>, StoreError> {
+        let eras = self.era_list().lock().clone();
+        let all = |table: &Table| RewriteStep::split(&eras, *table, &KeyRange::prefix(&[]));
+        self.join_steps(tables.iter().flat_map(all).collect())
     }
 
-    /// Whether a view from before `sequence` is still open.
-    pub fn has_open_view_before(&self, sequence: SequenceNumber) -> Result<bool, StoreError> {
-        // The store itself holds a view of the latest commit, so RocksDB always has an oldest snapshot to report.
-        Ok(self.int_property(None, c"rocksdb.oldest-snapshot-sequence")? < sequence.0)
+    /// Returns the steps that rewrite what the log entries up to `last_index` have erased. The erasures up to
+    /// `clean_index` are known to be removed from disk already.
+    pub fn plan_erasure(&self, clean_index: u64, last_index: u64) -> Result<Vec<RewriteStep>, StoreError> {
+        let mut steps = Vec::new();
+        self.delete_markers_if(vec![ERASED], vec![ERASED + 1], |step, index| {
+            if clean_index < index && index <= last_index {
+                self.push_step(&mut steps, step, false);
+            }
+            index <= clean_index
+        })?;
+        self.join_steps(steps)
     }
 
-    /// Estimates the free disk space that a rewrite of `tables` needs. The estimate includes all blob files, because
-    /// most of them are freed only when the rewrite ends.
-    pub fn estimate_rewrite_bytes(&self, tables: &[Table]) -> Result<u64, StoreError> {
-        let sizes = self.properties()?;
-        let blob_bytes = if has_blobs(tables) { sizes.blob_bytes } else { 0 };
-        Ok(blob_bytes + blob_bytes / 4 + sizes.table_bytes.min(COMPACTION_BYTES))
+    /// Records that a step of [`RocksStore::plan_erasure`] is done, so that a restart does not repeat it.
+    pub fn finish_erasure_step(&self, done: &RewriteStep, last_index: u64) -> Result<(), StoreError> {
+        let shared = done
+            .start
+            .iter()
+            .zip(&done.end)
+            .take_while(|(a, b)| a == b)
+            .count();
+        let prefix = KeyRange::prefix(&done.marker_prefix(&done.start[..shared]));
+        self.delete_markers_if(prefix.start, prefix.end.unwrap_or_default(), |step, index| {
+            index <= last_index && done.start <= step.start && step.end <= done.end
+        })
     }
 
-    /// Compacts `tables`, which may take hours, and returns the files that were replaced. The tables' old rows are gone
-    /// from the disk once those files are deleted.
-    ///
-    /// RocksDB deletes each replaced file after its last reader has finished. If a file remains, the caller repeats the
-    /// rewrite.
-    pub fn rewrite_table_files(&self, tables: &[Table]) -> Result<Vec<PathBuf>, StoreError> {
-        let cutoff = &self.rewrite_tracker().blob_cutoff;
-        let _alone = has_blobs(tables).then(|| cutoff.lock().unwrap_or_else(PoisonError::into_inner));
-        self.run_cancellable(|| self.replace_files(tables))
+    /// Estimates the free disk space that a step needs. The estimate includes all of the family's blob files, because
+    /// most of them are freed only when the step ends.
+    pub fn estimate_rewrite_bytes(&self, step: &RewriteStep) -> Result<u64, StoreError> {
+        let blob_bytes = self.blob_file_bytes(step.family)?;
+        Ok(blob_bytes + blob_bytes / 4 + self.compaction_output_bytes_max(step.family)?)
     }
 
-    /// Makes running and future rewrites fail immediately. Call it only at shutdown, because the store may be unable to
-    /// flush afterwards.
-    pub fn cancel_rewrites(&self) {
-        self.rewrite_tracker().cancelled.store(true, Ordering::SeqCst);
-        if self.rewrite_tracker().running.load(Ordering::SeqCst) > 0 {
-            self.db().cancel_all_background_work(false);
-        }
+    /// Rewrites the table files that overlap the step's range, and all blob files of its family.
+    pub fn rewrite(&self, step: &RewriteStep) -> Result<RewrittenFiles, StoreError> {
+        let has_blobs = self.blob_file_bytes(step.family)? > 0;
+        let _alone = has_blobs.then(|| self.compactions().lock_large_rewrite());
+        self.run_cancellable(|| {
+            let before = self.file_sizes(step.family)?;
+            // Order: drop the old rows before any blobs move. Otherwise, their values could be copied too.
+            let range = Some((step.start.as_slice(), step.end.as_slice()));
+            self.compact(step.family, range, BottommostLevelCompaction::Force)?;
+            // The era may have been sealed while this step waited for the lock.
+            if has_blobs && self.blob_file_bytes(step.family)? > 0 {
+                self.move_blobs(step.family, 1.0)?;
+            }
+            let after = self.file_sizes(step.family)?;
+            let is_replaced =
+                |name: &&String| !after.contains_key(*name) || (has_blobs && name.ends_with("blob"));
+            Ok(RewrittenFiles {
+                replaced: before
+                    .keys()
+                    .filter(is_replaced)
+                    .map(|name| self.path().join(name))
+                    .collect(),
+                bytes: added_bytes(&before, &after),
+            })
+        })
     }
 
-    /// Runs `work`, which performs compactions, so that [`RocksStore::cancel_rewrites`] can cancel it.
-    pub(crate) fn run_cancellable<T>(
-        &self,
-        work: impl FnOnce() -> Result<T, StoreError>,
-    ) -> Result<T, StoreError> {
-        // Order: increment `running` before reading `cancelled`. Otherwise a concurrent cancellation could see no
-        // running rewrite, and this one would continue.
-        self.rewrite_tracker().running.fetch_add(1, Ordering::SeqCst);
-        let result = self.check_cancelled().and_then(|()| work());
-        self.rewrite_tracker().running.fetch_sub(1, Ordering::SeqCst);
-        result
-    }
-
-    fn replace_files(&self, tables: &[Table]) -> Result<Vec<PathBuf>, StoreError> {
+    /// Flushes the erased rows into files, and joins the steps that would rewrite the same files. Steps with blob files
+    /// come last, so that they delay no other step while they wait for free space.
+    fn join_steps(&self, mut steps: Vec<RewriteStep>) -> Result<Vec<RewriteStep>, StoreError> {
         self.flush_unless_cancelled()?;
-        let before = self.sst_files()?;
-        let mut replaced = Vec::new();
-        if has_blobs(tables) {
-            // Order: turn off blob garbage collection until the old rows are dropped. Otherwise, the blobs of the old
-            // rows could be copied into the new files.
-            self.set_blob_gc_cutoff(0.0)?;
+        steps.sort();
+        let (mut small, mut large) = (Vec::new(), Vec::new());
+        for same_family in steps.chunk_by(|a, b| a.family == b.family).rev() {
+            let has_blobs = self.blob_file_bytes(same_family[0].family)? > 0;
+            let joined = if has_blobs { &mut large } else { &mut small };
+            for step in same_family {
+                self.push_step(joined, step.clone(), has_blobs);
+            }
         }
-        for table in tables {
-            let (column_family, prefix) = family_and_prefix(*table);
-            self.compact(column_family, Some(prefix), BottommostLevelCompaction::Force)?;
-        }
-        if has_blobs(tables) {
-            // RocksDB selects blob files by age alone, so the only way to cover the affected files is to rewrite all of
-            // them.
-            replaced = blobs::list_blob_files(self.db().path());
-            self.set_blob_gc_cutoff(1.0)?;
-            self.compact(
-                TableFamily::Events,
-                None,
-                BottommostLevelCompaction::ForceOptimized,
-            )?;
-            self.set_blob_gc_cutoff(BLOB_GC_AGE_CUTOFF)?;
-        }
-        replaced.extend(before.difference(&self.sst_files()?).cloned());
-        Ok(replaced)
+        small.append(&mut large);
+        Ok(small)
     }
 
-    /// Compacts the keys of a column family that begin with the byte `prefix`, or the whole family if `prefix` is
-    /// `None`.
-    pub(crate) fn compact(
+    /// Adds a step, or extends the last one if less than half a file lies between them or `always_join` is set.
+    fn push_step(&self, steps: &mut Vec<RewriteStep>, step: RewriteStep, always_join: bool) {
+        let is_near = |last: &RewriteStep| {
+            step.start <= last.end
+                || step.family.handle(self.db()).is_none_or(|handle| {
+                    let gap = [Range::new(&last.end, &step.start)];
+                    self.db().get_approximate_sizes_cf(&handle, &gap)[0]
+                        < self.shared().options.file_bytes / 2
+                })
+        };
+        match steps.last_mut() {
+            Some(last)
+                if last.family == step.family
+                    && last.start <= step.start
+                    && (always_join || is_near(last)) =>
+            {
+                last.end = step.end.max(std::mem::take(&mut last.end));
+            }
+            _ => steps.push(step),
+        }
+    }
+
+    fn delete_markers_if(
         &self,
-        column_family: TableFamily,
-        prefix: Option<u8>,
-        bottom: BottommostLevelCompaction,
+        start: Vec<u8>,
+        end: Vec<u8>,
+        mut should_delete: impl FnMut(RewriteStep, u64) -> bool,
     ) -> Result<(), StoreError> {
-        let mut options = CompactOptions::default();
-        options.set_exclusive_manual_compaction(false);
-        options.set_bottommost_level_compaction(bottom);
-        let start = prefix.map(|prefix| [prefix]);
-        let end = prefix.map(|prefix| [prefix + 1]);
-        self.db()
-            .compact_range_cf_opt(family_handle(self.db(), column_family), start, end, &options);
-        // `compact_range_cf_opt` returns no status. Flush afterwards, because the flush fails if the compaction failed.
-        self.flush_unless_cancelled()
-    }
-
-    pub(crate) fn flush_unless_cancelled(&self) -> Result<(), StoreError> {
-        self.check_cancelled()?;
-        self.flush()
-    }
-
-    fn check_cancelled(&self) -> Result<(), StoreError> {
-        if self.rewrite_tracker().cancelled.load(Ordering::SeqCst) {
-            return Err(StoreError::Io {
-                operation: "rewrite the state's files".into(),
-                source: io::ErrorKind::Interrupted.into(),
-            });
+        let config = TableFamily::Config.expect_handle(self.db());
+        let mut options = read_options();
+        options.set_iterate_upper_bound(end);
+        let mut rows = self.db().raw_iterator_cf_opt(&config, options);
+        rows.seek(start);
+        let mut batch = WriteBatch::default();
+        while let Some((key, value)) = rows.item() {
+            let (step, index) = RewriteStep::from_marker(key, value).ok_or_else(|| StoreError::Io {
+                operation: format!("decode the erased range {key:02x?}"),
+                source: std::io::ErrorKind::InvalidData.into(),
+            })?;
+            if should_delete(step, index) {
+                batch.delete_cf(&config, key);
+            }
+            if batch.len() >= MARKERS_PER_WRITE {
+                self.write(std::mem::take(&mut batch), "record the progress of an erasure")?;
+            }
+            rows.next();
         }
-        Ok(())
+        rows.status()
+            .map_err(store_error_mapper("read the erased ranges"))?;
+        self.write(batch, "record the progress of an erasure")
     }
-
-    pub(crate) fn set_blob_gc_cutoff(&self, cutoff: f64) -> Result<(), StoreError> {
-        let cutoff = cutoff.to_string();
-        let options = [("blob_garbage_collection_age_cutoff", cutoff.as_str())];
-        self.db()
-            .set_options_cf(family_handle(self.db(), TableFamily::Events), &options)
-            .map_err(store_error_mapper(
-                "configure the garbage collection of blob files",
-            ))
-    }
-
-    fn sst_files(&self) -> Result<BTreeSet<PathBuf>, StoreError> {
-        let files = self
-            .db()
-            .live_files()
-            .map_err(store_error_mapper("list the state's files"))?;
-        let names = files.iter().map(|file| file.name.trim_start_matches('/'));
-        Ok(names.map(|name| self.db().path().join(name)).collect())
-    }
-}
-
-fn has_blobs(tables: &[Table]) -> bool {
-    tables
-        .iter()
-        .any(|table| family_and_prefix(*table).0 == TableFamily::Events)
 }

@@ -7,19 +7,19 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table, WriteOp, WriteSet};
+use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table, WriteSet};
 use rocksdb::properties as names;
-use rocksdb::{DB, FlushOptions, Options, WriteBatch, WriteOptions};
+use rocksdb::{FlushOptions, Options, WriteBatch, WriteOptions};
 
 use crate::cache::RowCache;
 use crate::checkpoint::Checkpoint;
+use crate::commit;
+use crate::compaction::CompactionTracker;
+use crate::era::EraList;
 use crate::error::store_error_mapper;
-use crate::layout::{
-    self, META, QUEUE_DYNAMIC, RocksOptions, SharedResources, TableFamily, family_and_prefix,
-};
+use crate::layout::{self, Database, LEVELS, QUEUE_DYNAMIC, RocksOptions, SharedResources, TableFamily};
 use crate::reclaim::DeletionTracker;
-use crate::rewrite::RewriteTracker;
-use crate::view::{StateView, family_handle, prefixed_key};
+use crate::view::StateView;
 
 /// The metadata rows of one commit, such as the applied index and the membership. They are opaque to the store, and are
 /// written atomically with the changes.
@@ -28,17 +28,17 @@ pub type MetadataRows = [(&'static [u8], Vec<u8>)];
 /// The state on disk. It is cheap to clone, and the database closes when the last clone and the last view are dropped.
 #[derive(Clone)]
 pub struct RocksStore {
-    db: Arc<DB>,
+    db: Arc<Database>,
+    eras: Arc<EraList>,
     shared: Arc<SharedResources>,
-    rewrites: Arc<RewriteTracker>,
+    compactions: Arc<CompactionTracker>,
     deletions: Arc<DeletionTracker>,
     cache: Arc<Mutex<RowCache>>,
     /// The view of the latest commit, which all readers share.
     latest: Arc<Mutex<StateView>>,
 }
 
-/// The number of levels in a column family, which is RocksDB's default.
-const LEVELS: usize = 7;
+const BACKGROUND_OPERATION: &str = "flush or compact the state in the background";
 
 /// RocksDB's memory use, file sizes and write stalls, for metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -70,15 +70,13 @@ pub struct RocksProperties {
 impl RocksStore {
     /// Opens the database in `path`, or creates it if there is none.
     pub fn open(path: &Path, options: &RocksOptions) -> Result<Self, StoreError> {
-        let shared = SharedResources::new(options);
-        Self::open_with(path, options, shared, |_| {})
+        Self::open_with(path, options, |_| {})
     }
 
     /// Opens the existing database in `path`. If RocksDB's `CURRENT` file is missing, this fails instead of creating a
     /// new database.
     pub fn open_existing(path: &Path, options: &RocksOptions) -> Result<Self, StoreError> {
-        let shared = SharedResources::new(options);
-        Self::open_with(path, options, shared, |database| {
+        Self::open_with(path, options, |database| {
             database.create_if_missing(false);
             database.create_missing_column_families(false);
         })
@@ -87,50 +85,49 @@ impl RocksStore {
     fn open_with(
         path: &Path,
         options: &RocksOptions,
-        shared: SharedResources,
         change: impl FnOnce(&mut Options),
     ) -> Result<Self, StoreError> {
-        let mut database = layout::database_options(options, &shared);
+        let shared = SharedResources::new(options);
+        let mut database = layout::database_options(&shared);
         change(&mut database);
-        let db =
-            DB::open_cf_descriptors(&database, path, layout::family_descriptors(options, &shared)).map_err(
-                store_error_mapper(format!("open the state in {}", path.display())),
-            )?;
-        db.set_options_cf(family_handle(&db, TableFamily::Queue), &QUEUE_DYNAMIC)
-            .map_err(store_error_mapper("set the options of the queue's column family"))?;
-        let store = Self::from_db(db, shared);
-        // Commits from before the store was opened may have deleted rows, so assume that every family has space to
-        // reclaim.
-        TableFamily::ALL
-            .into_iter()
-            .for_each(|column_family| store.record_family_deletion(column_family));
+        let eras = EraList::load(path);
+        let families = layout::family_descriptors(&shared, &eras.lock());
+        let db = Database::open_cf_descriptors(&database, path, families).map_err(store_error_mapper(
+            format!("open the state in {}", path.display()),
+        ))?;
+        let store = Self::from_db(db, shared, eras);
+        store.set_options(TableFamily::Queue, &QUEUE_DYNAMIC)?;
+        store.record_deletions_before_open()?;
         Ok(store)
     }
 
     /// Opens an existing database read-only, such as a checkpoint.
     pub fn open_read_only(path: &Path, options: &RocksOptions) -> Result<Self, StoreError> {
         let shared = SharedResources::new(options);
-        let db = DB::open_cf_descriptors_read_only(
+        let eras = EraList::load(path);
+        let db = Database::open_cf_descriptors_read_only(
             &layout::with_open_file_limit(),
             path,
-            layout::family_descriptors(options, &shared),
+            layout::family_descriptors(&shared, &eras.lock()),
             false,
         )
         .map_err(store_error_mapper(format!(
             "open the state in {} for reading",
             path.display()
         )))?;
-        Ok(Self::from_db(db, shared))
+        Ok(Self::from_db(db, shared, eras))
     }
 
-    fn from_db(db: DB, shared: SharedResources) -> Self {
+    fn from_db(db: Database, shared: SharedResources, eras: EraList) -> Self {
         let db = Arc::new(db);
         let cache = Arc::default();
+        let view = StateView::new(&db, &eras.lock(), &cache, 0);
         Self {
-            latest: Arc::new(Mutex::new(StateView::new(&db, &cache, 0))),
+            latest: Arc::new(Mutex::new(view)),
+            eras: Arc::new(eras),
             db,
             shared: Arc::new(shared),
-            rewrites: Arc::default(),
+            compactions: Arc::default(),
             deletions: Arc::default(),
             cache,
         }
@@ -140,12 +137,20 @@ impl RocksStore {
         self.latest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn db(&self) -> &DB {
+    pub(crate) fn db(&self) -> &Database {
         &self.db
     }
 
-    pub(crate) fn rewrite_tracker(&self) -> &RewriteTracker {
-        &self.rewrites
+    pub(crate) fn era_list(&self) -> &EraList {
+        &self.eras
+    }
+
+    pub(crate) fn shared(&self) -> &SharedResources {
+        &self.shared
+    }
+
+    pub(crate) fn compactions(&self) -> &CompactionTracker {
+        &self.compactions
     }
 
     pub(crate) fn deletion_tracker(&self) -> &DeletionTracker {
@@ -167,55 +172,29 @@ impl RocksStore {
     /// Commits `changes` and `meta` atomically. The commit is visible to reads when this returns, but is durable only
     /// after a flush. Only one thread may commit at a time.
     pub fn commit(&self, changes: &WriteSet, meta: &MetadataRows) -> Result<(), StoreError> {
-        let mut batch = WriteBatch::default();
-        for change in &changes.0 {
-            match change {
-                WriteOp::Put { table, key, value } => {
-                    let (column_family, first) = family_and_prefix(*table);
-                    batch.put_cf(
-                        family_handle(&self.db, column_family),
-                        prefixed_key(first, key),
-                        value,
-                    );
-                }
-                WriteOp::Delete { table, key } => {
-                    let (column_family, first) = family_and_prefix(*table);
-                    batch.delete_cf(family_handle(&self.db, column_family), prefixed_key(first, key));
-                }
-                WriteOp::DeleteRange { table, start, end } => {
-                    // RocksDB rejects a range that ends before it starts. Such a range is empty, so skip it.
-                    if start < end {
-                        let (column_family, first) = family_and_prefix(*table);
-                        batch.delete_range_cf(
-                            family_handle(&self.db, column_family),
-                            prefixed_key(first, start),
-                            prefixed_key(first, end),
-                        );
-                    }
-                }
-            }
-        }
-        for (key, value) in meta {
-            batch.put_cf(
-                family_handle(&self.db, TableFamily::Config),
-                prefixed_key(META, key),
-                value,
-            );
-        }
-        let mut options = WriteOptions::default();
-        options.disable_wal(true);
-        self.db
-            .write_opt(batch, &options)
-            .map_err(store_error_mapper("commit changes to the state"))?;
+        self.start_era_if_due(&changes.0)?;
+        let eras = self.eras.lock();
+        let moving_blobs = self.compactions.lock_moving_blobs();
+        let batch = commit::build_batch(&self.db, &eras, *moving_blobs, &changes.0, meta)?;
+        self.write(batch, "commit changes to the state")?;
+        drop(moving_blobs);
         // Order: update the cache before any view can include this commit. Otherwise such a view could read outdated
         // rows from the cache.
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         let number = cache.apply_commit(&changes.0, meta);
         drop(cache);
-        let view = StateView::new(&self.db, &self.cache, number);
+        let view = StateView::new(&self.db, &eras, &self.cache, number);
         let _previous = std::mem::replace(&mut *self.lock_latest_view(), view);
-        self.record_commit_deletions(&changes.0);
+        self.record_commit_deletions(&eras, &changes.0);
         Ok(())
+    }
+
+    pub(crate) fn write(&self, batch: WriteBatch, operation: &str) -> Result<(), StoreError> {
+        let mut options = WriteOptions::default();
+        options.disable_wal(true);
+        self.db
+            .write_opt(batch, &options)
+            .map_err(|error| store_error_mapper(operation)(error))
     }
 
     /// Returns the latest committed value of a metadata row.
@@ -233,10 +212,11 @@ impl RocksStore {
     /// Like [`RocksStore::check_background_errors`], this also fails if an earlier background flush or compaction has
     /// failed.
     pub fn flush(&self) -> Result<(), StoreError> {
-        let families: Vec<_> = TableFamily::ALL
-            .into_iter()
-            .map(|each| family_handle(&self.db, each))
+        let eras = self.eras.lock();
+        let handles: Vec<_> = TableFamily::all(&eras)
+            .map(|family| family.expect_handle(&self.db))
             .collect();
+        let families: Vec<_> = handles.iter().collect();
         let mut options = FlushOptions::default();
         options.set_wait(true);
         self.db
@@ -251,23 +231,23 @@ impl RocksStore {
         if background_errors == 0 {
             return Ok(());
         }
-        let operation = "flush or compact the state in the background";
-        let mut options = WriteOptions::default();
-        options.disable_wal(true);
-        // An empty write returns RocksDB's stored error, which distinguishes corrupt files from a failing disk.
-        self.db
-            .write_opt(WriteBatch::default(), &options)
-            .map_err(store_error_mapper(operation))?;
+        self.check_stored_error()?;
         Err(StoreError::Io {
-            operation: operation.into(),
+            operation: BACKGROUND_OPERATION.into(),
             source: std::io::Error::other(format!("{background_errors} flushes or compactions have failed")),
         })
+    }
+
+    /// Returns RocksDB's stored error, which distinguishes corrupt files from a failing disk. An empty write reports it.
+    pub(crate) fn check_stored_error(&self) -> Result<(), StoreError> {
+        self.write(WriteBatch::default(), BACKGROUND_OPERATION)
     }
 
     /// Creates a checkpoint in `dir`, which must not exist yet. This flushes the database, and then hard-links its
     /// files.
     pub fn checkpoint(&self, dir: &Path) -> Result<Checkpoint, StoreError> {
         let operation = || format!("create a checkpoint in {}", dir.display());
+        let _eras = self.eras.lock();
         rocksdb::checkpoint::Checkpoint::new(&self.db)
             .and_then(|maker| maker.create_checkpoint(dir))
             .map_err(store_error_mapper(operation()))?;
@@ -286,11 +266,11 @@ impl RocksStore {
                 + self.int_property(None, names::NUM_RUNNING_COMPACTIONS)?,
             ..RocksProperties::default()
         };
-        for each in TableFamily::ALL {
+        for each in self.families() {
             found.compaction_pending_bytes +=
                 self.int_property(Some(each), names::ESTIMATE_PENDING_COMPACTION_BYTES)?;
-            found.table_bytes += self.int_property(Some(each), names::LIVE_SST_FILES_SIZE)?;
-            found.blob_bytes += self.int_property(Some(each), c"rocksdb.live-blob-file-size")?;
+            found.table_bytes += self.sst_file_bytes(each)?;
+            found.blob_bytes += self.blob_file_bytes(each)?;
             for (level, files) in found.level_files.iter_mut().enumerate() {
                 let family_files = self.int_property(Some(each), names::num_files_at_level(level))?;
                 *files += family_files;
@@ -307,8 +287,9 @@ impl RocksStore {
         column_family: Option<TableFamily>,
         name: impl rocksdb::CStrLike,
     ) -> Result<u64, StoreError> {
-        let found = match column_family {
-            Some(each) => self.db.property_int_value_cf(family_handle(&self.db, each), name),
+        let found = match column_family.map(|family| family.handle(&self.db)) {
+            Some(Some(handle)) => self.db.property_int_value_cf(&handle, name),
+            Some(None) => Ok(None),
             None => self.db.property_int_value(name),
         };
         Ok(found

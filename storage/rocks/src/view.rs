@@ -6,20 +6,22 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
-use pushrail_machine::store::{Direction, KeyRange, RowVisitor, StoreError, StoreReader, Table};
-use rocksdb::{ColumnFamily, DB, ReadOptions};
+use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table};
+use rocksdb::ReadOptions;
 use self_cell::self_cell;
 
 use crate::cache::{self, RowCache, StoredKey};
+use crate::era::{self, Era};
 use crate::error::read_error_mapper;
-use crate::layout::{META, TableFamily, family_and_prefix};
+use crate::layout::{Database, META, TableFamily, family_and_prefix};
+use crate::scan::TableScanner;
 
-type Snapshot<'a> = rocksdb::Snapshot<'a>;
+pub(crate) type Snapshot<'a> = rocksdb::SnapshotWithThreadMode<'a, Database>;
 type RowResult = Result<Option<Bytes>, StoreError>;
 
 self_cell!(
     struct Pinned {
-        owner: Arc<DB>,
+        owner: Arc<Database>,
         #[covariant]
         dependent: Snapshot,
     }
@@ -32,6 +34,7 @@ pub struct StateView(Arc<CommitSnapshot>);
 /// The state after one commit.
 struct CommitSnapshot {
     number: u64,
+    eras: Arc<[Era]>,
     cache: Arc<Mutex<RowCache>>,
     // Order: declare `options` before `pinned`, so that it is dropped first. `options` points to the snapshot that
     // `pinned` owns.
@@ -41,10 +44,16 @@ struct CommitSnapshot {
 
 impl StateView {
     /// Returns a view of the latest commit. `number` is the number that the row cache assigned to that commit.
-    pub(crate) fn new(db: &Arc<DB>, cache: &Arc<Mutex<RowCache>>, number: u64) -> Self {
+    pub(crate) fn new(
+        db: &Arc<Database>,
+        eras: &Arc<[Era]>,
+        cache: &Arc<Mutex<RowCache>>,
+        number: u64,
+    ) -> Self {
         let pinned = Pinned::new(Arc::clone(db), |db| db.snapshot());
         Self(Arc::new(CommitSnapshot {
             number,
+            eras: Arc::clone(eras),
             cache: Arc::clone(cache),
             options: snapshot_read_options(pinned.borrow_dependent()),
             pinned,
@@ -65,7 +74,8 @@ impl StateView {
         key: &[u8],
         run: impl FnOnce(&dyn Fn() -> RowResult) -> RowResult,
     ) -> RowResult {
-        let (column_family, first) = family_and_prefix(table);
+        let column_family = era::family_for_key(&self.0.eras, table, key);
+        let (_, first) = family_and_prefix(table);
         let describe = || format!("read a row of {table:?}");
         let read = |key: &[u8]| run(&|| self.get_from_db(column_family, key, describe));
         if cache::is_cached_table(table) {
@@ -83,6 +93,15 @@ impl StateView {
     /// Whether another view of the same commit is open.
     pub(crate) fn is_shared(&self) -> bool {
         Arc::strong_count(&self.0) > 1
+    }
+
+    fn scanner(&self, table: Table) -> TableScanner<'_> {
+        TableScanner {
+            db: self.0.pinned.borrow_owner(),
+            snapshot: self.0.pinned.borrow_dependent(),
+            eras: &self.0.eras,
+            table,
+        }
     }
 
     fn get_cached(
@@ -106,8 +125,11 @@ impl StateView {
         describe: impl FnOnce() -> String,
     ) -> Result<Option<Bytes>, StoreError> {
         let db = self.0.pinned.borrow_owner();
+        let Some(handle) = column_family.handle(db) else {
+            return Ok(None);
+        };
         let found = db
-            .get_pinned_cf_opt(family_handle(db, column_family), key, &self.0.options)
+            .get_pinned_cf_opt(&handle, key, &self.0.options)
             .map_err(|error| read_error_mapper(db.path(), describe())(error))?;
         Ok(found.map(|value| Bytes::copy_from_slice(&value)))
     }
@@ -127,9 +149,7 @@ impl StoreReader for StateView {
     }
 
     fn scan(&self, table: Table, range: KeyRange, visitor: &mut RowVisitor<'_>) -> Result<(), StoreError> {
-        self.0
-            .pinned
-            .with_dependent(|db, snapshot| scan(db, table, range, snapshot_read_options(snapshot), visitor))
+        self.scanner(table).scan(&range, visitor).map(drop)
     }
 
     fn scan_ranges(
@@ -138,13 +158,11 @@ impl StoreReader for StateView {
         ranges: &[KeyRange],
         visitor: &mut RowVisitor<'_>,
     ) -> Result<(), StoreError> {
-        self.0.pinned.with_dependent(|db, snapshot| {
-            scan_ranges(db, table, ranges, snapshot_read_options(snapshot), visitor)
-        })
+        self.scanner(table).scan_ranges(ranges, visitor)
     }
 }
 
-fn snapshot_read_options(snapshot: &Snapshot<'_>) -> ReadOptions {
+pub(crate) fn snapshot_read_options(snapshot: &Snapshot<'_>) -> ReadOptions {
     let mut options = read_options();
     options.set_snapshot(snapshot);
     options
@@ -157,96 +175,10 @@ pub(crate) fn read_options() -> ReadOptions {
     options
 }
 
-pub(crate) fn family_handle(db: &DB, family: TableFamily) -> &ColumnFamily {
-    db.cf_handle(family.name())
-        .expect("every family is created or found when the database is opened")
-}
-
 /// Returns `key` with its table's prefix, as it is stored in the column family.
 pub(crate) fn prefixed_key(first: u8, key: &[u8]) -> StoredKey {
     let mut stored = StoredKey::with_capacity(key.len() + 1);
     stored.push(first);
     stored.extend_from_slice(key);
     stored
-}
-
-/// Returns a range's inclusive start and exclusive end, with the table's prefix.
-fn prefixed_bounds(first: u8, range: &KeyRange) -> (Vec<u8>, Vec<u8>) {
-    let end = match &range.end {
-        Some(end) => prefixed_key(first, end).to_vec(),
-        None => vec![first + 1],
-    };
-    (prefixed_key(first, &range.start).to_vec(), end)
-}
-
-fn scan(
-    db: &DB,
-    table: Table,
-    range: KeyRange,
-    mut options: ReadOptions,
-    visitor: &mut RowVisitor<'_>,
-) -> Result<(), StoreError> {
-    let (column_family, first) = family_and_prefix(table);
-    let (start, end) = prefixed_bounds(first, &range);
-    if start >= end {
-        return Ok(());
-    }
-    // Always set both bounds, so that a scan never iterates over tombstones outside its range.
-    options.set_iterate_lower_bound(start);
-    options.set_iterate_upper_bound(end);
-    let mut rows = db.raw_iterator_cf_opt(family_handle(db, column_family), options);
-    match range.direction {
-        Direction::Ascending => rows.seek_to_first(),
-        Direction::Descending => rows.seek_to_last(),
-    }
-    while let Some((key, value)) = rows.item() {
-        let (_, key) = key
-            .split_first()
-            .expect("every key within the scan's bounds begins with the table's prefix");
-        if visitor(key, value)?.is_break() {
-            return Ok(());
-        }
-        match range.direction {
-            Direction::Ascending => rows.next(),
-            Direction::Descending => rows.prev(),
-        }
-    }
-    rows.status()
-        .map_err(|error| read_error_mapper(db.path(), format!("scan {table:?}"))(error))
-}
-
-/// Scans several sorted ranges with a single iterator, because creating an iterator costs more than reading a dozen
-/// rows.
-fn scan_ranges(
-    db: &DB,
-    table: Table,
-    ranges: &[KeyRange],
-    mut options: ReadOptions,
-    visitor: &mut RowVisitor<'_>,
-) -> Result<(), StoreError> {
-    debug_assert!(ranges.iter().all(|range| range.direction == Direction::Ascending));
-    let (column_family, first) = family_and_prefix(table);
-    let bounds = ranges.iter().map(|range| prefixed_bounds(first, range));
-    let bounds: Vec<_> = bounds.filter(|(start, end)| start < end).collect();
-    debug_assert!(bounds.windows(2).all(|pair| pair[0].1 <= pair[1].0));
-    let (Some((lowest, _)), Some((_, highest))) = (bounds.first(), bounds.last()) else {
-        return Ok(());
-    };
-    options.set_iterate_lower_bound(lowest.clone());
-    options.set_iterate_upper_bound(highest.clone());
-    let mut rows = db.raw_iterator_cf_opt(family_handle(db, column_family), options);
-    rows.seek_to_first();
-    for (start, end) in &bounds {
-        if rows.key().is_some_and(|key| key < start.as_slice()) {
-            rows.seek(start);
-        }
-        while let Some((key, value)) = rows.item().filter(|(key, _)| *key < end.as_slice()) {
-            if visitor(&key[1..], value)?.is_break() {
-                return Ok(());
-            }
-            rows.next();
-        }
-    }
-    rows.status()
-        .map_err(|error| read_error_mapper(db.path(), format!("scan {table:?}"))(error))
 }

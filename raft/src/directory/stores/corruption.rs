@@ -28,7 +28,7 @@ type StateRows = BTreeMap<(String, Vec<u8>), Vec<u8>>;
 
 fn open_stores(root: &Path, node: u64) -> Result<NodeStores, StartError> {
     let hints = HintSender::default();
-    NodeStores::open_with(root, NodeId(node), ScrubPolicy::Never, hints, |log| {
+    NodeStores::open_with(root, NodeId(node), ScrubPolicy::Never, RocksOptions::default(), hints, |log| {
         log.chunk_bytes = 64 * 1024;
     })
 }

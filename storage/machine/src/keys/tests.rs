@@ -127,3 +127,47 @@ fn every_cause_is_encodable_in_key() {
 
     assert_eq!(causes, Some((13, Cause::Script)), "the newest one");
 }
+
+#[test]
+fn seq_offsets_match_the_keys() {
+    let (partition, tenant, destination) = (Partition::new(1).unwrap(), TenantNo(2), DestinationNo(3));
+    let seq = EventSeq {
+        index: u64::MAX,
+        position: 0,
+    };
+    let (run, number, epoch) = (Run(1), AttemptNumber(1), Epoch(1));
+    let transformed = TransformResultKey {
+        partition,
+        tenant,
+        seq,
+        destination,
+        run,
+        number,
+        epoch,
+    };
+
+    for (table, key) in [
+        (
+            Table::Events,
+            EventKey {
+                partition,
+                tenant,
+                seq,
+            }
+            .encode(),
+        ),
+        (
+            Table::Deliveries,
+            DeliveryKey {
+                partition,
+                tenant,
+                destination,
+                seq,
+            }
+            .encode(),
+        ),
+        (Table::Transformed, transformed.encode()),
+    ] {
+        assert_eq!(table.seq_offset(), key.iter().position(|byte| *byte == u8::MAX));
+    }
+}

@@ -8,8 +8,12 @@ use std::ops::ControlFlow;
 use pushrail_machine::memory::MemoryStore;
 use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 
-use super::*;
+use pushrail_machine::store::WriteOp;
 
+use super::*;
+use crate::layout::family_and_prefix;
+
+mod eras;
 mod reads;
 mod reclaiming;
 mod rewrites;
@@ -515,7 +519,7 @@ fn compaction_corruption_is_not_disk_failure() {
     let store = open(&path);
     let (column_family, _) = family_and_prefix(table);
     store.db.compact_range_cf(
-        family_handle(&store.db, column_family),
+        &column_family.expect_handle(&store.db),
         None::<&[u8]>,
         None::<&[u8]>,
     );

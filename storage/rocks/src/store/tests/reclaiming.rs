@@ -43,7 +43,7 @@ fn table_files_shrink_when_space_allows() {
         let (_dir, store) = temp_store();
         let (column_family, _) = family_and_prefix(table);
         write_table_file(&store, table, 0, 256);
-        assert!(!store.has_uncompacted_deletions(column_family));
+        assert!(!store.has_new_deletions(column_family));
 
         delete_tenant_rows(&store, table, 3);
 
@@ -51,9 +51,9 @@ fn table_files_shrink_when_space_allows() {
             compact(&store, column_family, 2 * MIB),
             ReclaimOutcome::InsufficientSpace
         );
-        assert!(store.has_uncompacted_deletions(column_family));
+        assert!(store.has_new_deletions(column_family));
         assert_eq!(compact(&store, column_family, 3 * MIB), ReclaimOutcome::Done);
-        assert!(!store.has_uncompacted_deletions(column_family));
+        assert!(!store.has_new_deletions(column_family));
         assert_eq!((disk_usage_mib(&store), all_rows(&store, table).len()), (1, 4096));
     }
 }
@@ -70,23 +70,31 @@ fn blob_rewrite_steps_fit_available_space() {
     );
 
     assert_eq!(
-        store.collect_blob_garbage(2, u64::MAX).unwrap(),
+        store
+            .collect_blob_garbage(TableFamily::Events, 2, u64::MAX)
+            .unwrap(),
         ReclaimOutcome::Skipped
     );
     assert_eq!(
-        store.collect_blob_garbage(4, 3 * MIB).unwrap(),
+        store
+            .collect_blob_garbage(TableFamily::Events, 4, 3 * MIB)
+            .unwrap(),
         ReclaimOutcome::InsufficientSpace
     );
     for left in [11, 10, 9] {
         assert_eq!(
-            store.collect_blob_garbage(4, 5 * MIB).unwrap(),
+            store
+                .collect_blob_garbage(TableFamily::Events, 4, 5 * MIB)
+                .unwrap(),
             ReclaimOutcome::Done
         );
         assert_eq!(disk_usage_mib(&store), left);
     }
 
     assert_eq!(
-        store.collect_blob_garbage(4, 5 * MIB).unwrap(),
+        store
+            .collect_blob_garbage(TableFamily::Events, 4, 5 * MIB)
+            .unwrap(),
         ReclaimOutcome::Skipped
     );
     assert!(all_rows(&store, Table::Events) == kept);
@@ -102,7 +110,7 @@ fn deletions_before_restart_are_compacted() {
 
     let store = open(&dir.path().join("db"));
 
-    assert!(store.has_uncompacted_deletions(TableFamily::Events));
+    assert!(store.has_new_deletions(TableFamily::Events));
     assert_eq!(
         compact(&store, TableFamily::Events, 2 * MIB),
         ReclaimOutcome::Done
@@ -117,5 +125,5 @@ fn stripped_payload_counts_as_deletion() {
 
     store.commit(&WriteSet(rows), &[]).unwrap();
 
-    assert!(store.has_uncompacted_deletions(TableFamily::Events));
+    assert!(store.has_new_deletions(TableFamily::Events));
 }

@@ -25,6 +25,14 @@ fn is_on_disk(store: &RocksStore, key: u8, except: &[PathBuf]) -> bool {
     files.any(|bytes| bytes.windows(marker.len()).any(|window| window == marker))
 }
 
+fn rewrite_tables(store: &RocksStore) -> Result<Vec<PathBuf>, StoreError> {
+    let mut replaced = Vec::new();
+    for step in store.plan_table_rewrite(&TABLES)? {
+        replaced.extend(store.rewrite(&step)?.replaced);
+    }
+    Ok(replaced)
+}
+
 #[test]
 fn rewrite_purges_old_rows_after_views_close() {
     let (dir, store) = temp_store();
@@ -33,13 +41,13 @@ fn rewrite_purges_old_rows_after_views_close() {
     let view = store.view();
     let erased = (0..2).flat_map(|key| TABLES.map(|table| put(table, [key], "")));
     store.commit(&WriteSet(erased.collect()), &[]).unwrap();
-    let replaced = store.rewrite_table_files(&TABLES).unwrap();
+    let replaced = rewrite_tables(&store).unwrap();
     assert!(store.has_open_view_before(store.last_commit_sequence()).unwrap());
     assert!(is_on_disk(&store, 0, &replaced) && is_on_disk(&store, 1, &replaced));
 
     drop(view);
     assert!(!store.has_open_view_before(store.last_commit_sequence()).unwrap());
-    let replaced = store.rewrite_table_files(&TABLES).unwrap();
+    let replaced = rewrite_tables(&store).unwrap();
 
     drop(store);
     assert!(replaced.iter().all(|path| !path.exists()));
@@ -59,7 +67,7 @@ fn cancelled_rewrite_fails_without_data_loss() {
     store.flush().unwrap();
 
     std::thread::scope(|scope| {
-        scope.spawn(|| while store.rewrite_table_files(&TABLES).is_ok() {});
+        scope.spawn(|| while rewrite_tables(&store).is_ok() {});
         while store.properties().unwrap().background_jobs == 0 {
             std::thread::yield_now();
         }
