@@ -1,13 +1,15 @@
 //! Records the last log entry that erased data. Deleted data remains in the Raft log and in the store's files, so each
-//! node watches this record and then rewrites its own files to remove the data from disk.
+//! node watches this record and then rewrites its own files to remove the data from disk. From format 4 on, an
+//! erasure of payloads also marks its ranges of keys, so that only their files are rewritten.
 
+use pushrail_model::format::FORMAT_V4;
 use pushrail_model::ids::LogIndex;
 use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::message;
 use crate::context::ApplyContext;
 use crate::keys::ErasureKey;
-use crate::store::{StoreError, StoreReader, Table};
+use crate::store::{KeyRange, StoreError, StoreReader, Table};
 use crate::tables::{self, RowKey};
 
 /// The kind of erased data. The discriminants are stored in keys.
@@ -64,4 +66,25 @@ pub(crate) fn record_erasure(context: &mut ApplyContext<'_, '_>, kind: ErasureKi
         at: context.now,
     };
     tables::put(context.txn, &ErasureKey { what: kind as u8 }, &erasure);
+}
+
+/// Marks a range in which the current log entry erases payloads or responses. The range must also cover the rows that
+/// were deleted earlier, because they may still be on disk.
+pub(crate) fn mark_erased(context: &mut ApplyContext<'_, '_>, table: Table, range: KeyRange) {
+    if context.format >= FORMAT_V4 {
+        context.txn.mark_erased(table, range, context.index.0);
+    }
+}
+
+/// Marks whole tables for the erasures before format 4, whose ranges are unknown. A node that has finished those
+/// erasures ignores the marks.
+pub(crate) fn mark_earlier_erasures(context: &mut ApplyContext<'_, '_>) -> Result<(), StoreError> {
+    if let Some(last) = last_erasure(context.txn, ErasureKind::Payloads)? {
+        for table in ErasureKind::Payloads.tables() {
+            context
+                .txn
+                .mark_erased(*table, KeyRange::prefix(&[]), last.index.0);
+        }
+    }
+    Ok(())
 }

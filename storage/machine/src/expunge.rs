@@ -7,10 +7,10 @@ use pushrail_model::event::Event;
 
 use crate::context::ApplyContext;
 use crate::erasure::{self, ErasureKind};
-use crate::keys::AttemptKey;
+use crate::keys::{AttemptKey, prefix};
 use crate::lifecycle;
 use crate::query::{self, attempts};
-use crate::store::StoreError;
+use crate::store::{KeyRange, StoreError, Table};
 use crate::tables::{self, events};
 
 /// Erases an event's payload and discards its open deliveries. Returns the number of discarded deliveries.
@@ -86,10 +86,9 @@ fn erase_own_responses(
     let marks = tables::get(context.txn, key)?.map(|delivery| delivery.marks);
     let mut erased = Vec::new();
     for mark in marks.unwrap_or_default() {
-        erased.extend(erase_recorded_response(
-            context,
-            &attempts::attempt_key(key, &mark),
-        )?);
+        let key = attempts::attempt_key(key, &mark);
+        mark_request(context, &key);
+        erased.extend(erase_recorded_response(context, &key)?);
     }
     Ok(erased)
 }
@@ -104,6 +103,7 @@ fn erase_batch_responses(context: &mut ApplyContext<'_, '_>, attempt: &Attempt) 
             number: exchange.number,
             ..AttemptKey::for_attempt(attempt)
         };
+        mark_request(context, &first);
         erase_recorded_response(context, &first)?;
     }
     for rejection in &attempt.rejections {
@@ -116,6 +116,38 @@ fn erase_batch_responses(context: &mut ApplyContext<'_, '_>, attempt: &Attempt) 
         )?;
     }
     Ok(())
+}
+
+/// Marks the rows that may have held one event's payload, other than its attempts.
+pub(crate) fn mark_event(context: &mut ApplyContext<'_, '_>, event: &Event) {
+    let (partition, tenant) = (event.id.partition, event.new.tenant);
+    for table in [Table::Events, Table::Transformed] {
+        erasure::mark_erased(
+            context,
+            table,
+            KeyRange::prefix(&prefix(&[&partition, &tenant, &event.id.seq])),
+        );
+    }
+    for destination in &event.new.destinations {
+        // The keys of dead letters from earlier runs are no longer known.
+        let since_accepted = KeyRange {
+            start: prefix(&[&partition, &tenant, destination, &event.accepted]),
+            ..KeyRange::prefix(&prefix(&[&partition, &tenant, destination]))
+        };
+        erasure::mark_erased(context, Table::DeadLetters, since_accepted);
+    }
+}
+
+/// Marks the records of all attempts that shared a request with this one, even if they have expired.
+fn mark_request(context: &mut ApplyContext<'_, '_>, key: &AttemptKey) {
+    let request = prefix(&[
+        &key.day,
+        &key.partition,
+        &key.tenant,
+        &key.destination,
+        &key.start,
+    ]);
+    erasure::mark_erased(context, Table::Attempts, KeyRange::prefix(&request));
 }
 
 /// Erases an attempt's responses. Returns whether there was anything to erase.

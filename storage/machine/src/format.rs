@@ -3,6 +3,7 @@
 use pushrail_model::format;
 
 use crate::context::ApplyContext;
+use crate::erasure;
 use crate::id_offset;
 use crate::keys::FormatKey;
 use crate::record_order;
@@ -20,6 +21,9 @@ pub(crate) fn raise(context: &mut ApplyContext<'_, '_>, format: u32) -> Result<(
     if format > context.format {
         if context.format < format::FORMAT_V2 {
             record_order::start_indexing(context);
+        }
+        if context.format < format::FORMAT_V4 && format >= format::FORMAT_V4 {
+            erasure::mark_earlier_erasures(context)?;
         }
         let row = FormatRow {
             format,

@@ -17,6 +17,7 @@ use crate::store::{Direction, KeyRange, RowVisitor, StoreError, StoreReader, Tab
 pub struct Txn<'a> {
     base: &'a dyn StoreReader,
     pending: [PendingWrites; Table::ALL.len()],
+    erased: Vec<WriteOp>,
 }
 
 /// The pending writes of one table. `rows` holds single puts (`Some`) and deletions (`None`), and `cleared` holds
@@ -43,6 +44,7 @@ impl<'a> Txn<'a> {
         Self {
             base,
             pending: std::array::from_fn(|_| PendingWrites::default()),
+            erased: Vec::new(),
         }
     }
 
@@ -78,6 +80,13 @@ impl<'a> Txn<'a> {
         pending.cleared.push((start, end));
     }
 
+    /// Adds a [`WriteOp::MarkErased`].
+    pub(crate) fn mark_erased(&mut self, table: Table, range: KeyRange, index: u64) {
+        if !range.is_empty() {
+            self.erased.push(WriteOp::MarkErased { table, range, index });
+        }
+    }
+
     /// Returns the number of rows that are put or deleted individually.
     pub fn pending_row_count(&self) -> usize {
         self.pending.iter().map(|pending| pending.rows.len()).sum()
@@ -107,6 +116,7 @@ impl<'a> Txn<'a> {
                 None => WriteOp::Delete { table, key },
             }));
         }
+        changes.extend(self.erased);
         WriteSet(changes)
     }
 }

@@ -13,7 +13,7 @@ use crate::context::ApplyContext;
 use crate::erasure::{self, ErasureKind};
 use crate::keys::{AttemptKey, EventKey, ExpungeKey, TableKey, prefix};
 use crate::query::page::successor_key;
-use crate::store::{KeyRange, StoreError, StoreReader};
+use crate::store::{KeyRange, StoreError, StoreReader, Table, prefix_end};
 use crate::tables::expunges::ExpungeProgress;
 use crate::tables::{self, events, names};
 use crate::{changes, expunge};
@@ -66,27 +66,35 @@ fn next_events_to_erase(
     progress: &mut ExpungeProgress,
 ) -> Result<usize, StoreError> {
     let mut range = KeyRange::prefix(&prefix(&[&expunge_key.partition, &expunge_key.tenant]));
+    erasure::mark_erased(context, Table::DeadLetters, range.clone());
     range.start = range.start.max(progress.from.to_vec());
     let mut found = Vec::new();
     let mut rows = 0;
     let mut bytes = 0;
-    context.txn.scan(EventKey::TABLE, range, &mut |key, value| {
-        let event = events::decode_row(&tables::decode_key(key)?, value)?;
-        if event.accepted > progress.started {
-            return Ok(tables::continue_if(false));
-        }
-        progress.from = successor_key(key).into();
-        rows += 1 + event.new.destinations.len();
-        bytes += value.len();
-        found.push(event);
-        Ok(tables::continue_if(
-            rows < limits::UPKEEP_EVENTS_MAX && bytes < limits::UPKEEP_BYTES_MAX,
-        ))
-    })?;
+    context
+        .txn
+        .scan(EventKey::TABLE, range.clone(), &mut |key, value| {
+            let event = events::decode_row(&tables::decode_key(key)?, value)?;
+            if event.accepted > progress.started {
+                return Ok(tables::continue_if(false));
+            }
+            progress.from = successor_key(key).into();
+            rows += 1 + event.new.destinations.len();
+            bytes += value.len();
+            found.push(event);
+            Ok(tables::continue_if(
+                rows < limits::UPKEEP_EVENTS_MAX && bytes < limits::UPKEEP_BYTES_MAX,
+            ))
+        })?;
     for event in &found {
         expunge::erase_payload(context, event, &progress.actor.name)?;
         progress.events += u64::from(event.stripped.is_none());
     }
+    if let Some(last) = found.last() {
+        range.end = prefix_end(&EventKey::from_id(expunge_key.tenant, last.id).encode());
+    }
+    erasure::mark_erased(context, Table::Events, range.clone());
+    erasure::mark_erased(context, Table::Transformed, range);
     if found.is_empty() {
         (progress.at_attempts, progress.from) = (true, Bytes::new());
     }
@@ -105,13 +113,17 @@ fn erase_next_attempt_responses(
         start: progress.from.to_vec(),
         ..KeyRange::prefix(&[])
     };
-    let Some((AttemptKey { day, .. }, _)) = tables::read_rows::<AttemptKey>(context.txn, rest, 1)?.pop()
-    else {
+    let next = tables::read_rows::<AttemptKey>(context.txn, rest.clone(), 1)?.pop();
+    // The days without records may have expired ones on disk.
+    let end = next.as_ref().map(|(key, _)| prefix(&[&key.day]));
+    erasure::mark_erased(context, Table::Attempts, KeyRange { end, ..rest });
+    let Some((AttemptKey { day, .. }, _)) = next else {
         progress.ended = Some(context.now);
         return Ok(0);
     };
     let mut range = KeyRange::prefix(&prefix(&[&day, &expunge_key.partition, &expunge_key.tenant]));
     range.start = range.start.max(progress.from.to_vec());
+    erasure::mark_erased(context, Table::Attempts, range.clone());
     let found = tables::read_rows::<AttemptKey>(context.txn, range, limits::COMMAND_ATTEMPTS_MAX)?;
     for (key, record) in &found {
         // Attempts of events that were published after the erasure started keep their responses.

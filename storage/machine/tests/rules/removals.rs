@@ -75,7 +75,7 @@ fn apply_cancel_step(
     let walked = read.walked.get();
     deleted.extend(changes.0.into_iter().filter_map(|change| match change {
         WriteOp::Delete { table, key } => Some((table, key)),
-        WriteOp::Put { .. } | WriteOp::DeleteRange { .. } => None,
+        WriteOp::Put { .. } | WriteOp::DeleteRange { .. } | WriteOp::MarkErased { .. } => None,
     }));
     machine.apply(vec![batch]);
     walked
