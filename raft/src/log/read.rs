@@ -6,14 +6,19 @@ use std::ops::{Bound, RangeBounds};
 
 use futures::Stream;
 use futures::stream;
+use openraft::EntryPayload;
 use openraft::storage::RaftLogReader;
 
 use crate::log::store::LogStore;
 use crate::supervisor::run_blocking;
-use crate::types::{LogEntry, TypeConfig, Vote};
+use crate::types::{EntryBytes, LogEntry, TypeConfig, Vote};
 
 /// The number of bytes of entries to read at once, so that a backlog is never loaded in full.
 const READ_BYTES: usize = 1024 * 1024;
+
+/// The Raft core reads about 2,000 entries ahead of `apply`, whatever their size. It therefore gets larger entries
+/// without their payloads, and [`load_omitted_payload`] reads each of them again when it is applied.
+const PREFETCH_BYTES_MAX: usize = 16 * 1024;
 
 /// The number of newest log entries that are assumed to be in memory. They are read without using a blocking thread.
 const CACHED_ENTRIES: u64 = 8;
@@ -30,6 +35,27 @@ async fn load_entries(log: &LogStore, start: u64, end: u64) -> io::Result<Vec<Lo
     }
     let log = log.clone();
     run_blocking(move || log.entries(start, end, READ_BYTES)).await
+}
+
+fn omit_large_payload(mut entry: LogEntry) -> LogEntry {
+    if let EntryPayload::Normal(EntryBytes(bytes)) = &mut entry.payload
+        && bytes.len() > PREFETCH_BYTES_MAX
+    {
+        *bytes = bytes::Bytes::new();
+    }
+    entry
+}
+
+/// Completes an entry from `entries_stream`. No real payload is empty, because each has a header.
+pub(crate) async fn load_omitted_payload(log: &LogStore, entry: LogEntry) -> io::Result<LogEntry> {
+    if !matches!(&entry.payload, EntryPayload::Normal(EntryBytes(bytes)) if bytes.is_empty()) {
+        return Ok(entry);
+    }
+    let index = entry.log_id.index;
+    let loaded = load_entries(log, index, index + 1).await?.pop();
+    loaded
+        .filter(|loaded| loaded.log_id == entry.log_id)
+        .ok_or_else(|| io::Error::other(format!("log entry {index} was removed before it was applied")))
 }
 
 fn half_open_bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
@@ -75,7 +101,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
             end,
         };
         stream::try_unfold(cursor, |mut cursor| async move {
-            Ok(cursor.next().await?.map(|entry| (entry, cursor)))
+            Ok(cursor.next().await?.map(|entry| (omit_large_payload(entry), cursor)))
         })
     }
 }

@@ -13,6 +13,8 @@ use pushrail_rocks::RocksOptions;
 use crate::config::ScrubPolicy;
 use crate::error::io_error;
 use crate::hints::HintSender;
+use crate::log::read::load_omitted_payload;
+use crate::log::store::LogStore;
 use crate::snapshot::{SnapshotBuilder, SnapshotFiles, SnapshotMeta, SnapshotStore, run_blocking_io};
 use crate::state::applier::{EntryApplier, payload_bytes};
 use crate::state::persist::{FlushPolicy, StateFlusher};
@@ -46,6 +48,7 @@ pub(crate) struct StateMachine {
     applier: EntryApplier,
     state: StateHandle,
     snapshots: SnapshotStore,
+    log: Option<LogStore>,
     // The scrub stops when the state machine is dropped.
     _scrub: Option<StateScrubber>,
 }
@@ -68,9 +71,15 @@ impl StateMachine {
             applier,
             state: state.clone(),
             snapshots,
+            log: None,
             _scrub: scrub,
         };
         Ok((machine, state))
+    }
+
+    /// Sets the log from which large entries are read when they are applied.
+    pub(crate) fn with_log(self, log: LogStore) -> Self {
+        Self { log: Some(log), ..self }
     }
 
     /// Returns the snapshot manager, for sending and receiving snapshots.
@@ -101,7 +110,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let mut group = Vec::new();
         let mut bytes = 0;
         while let Some(next) = entries.next().await {
-            let (entry, responder) = next?;
+            let (mut entry, responder) = next?;
+            if let Some(log) = &self.log {
+                entry = load_omitted_payload(log, entry).await?;
+            }
             bytes += payload_bytes(&entry);
             group.push((entry, responder));
             if bytes >= GROUP_BYTES {
