@@ -43,12 +43,14 @@ pub(crate) async fn run_candidacy_loop(
     let mut backoff = ElectionBackoff::default();
     let mut was_eligible = true;
     while stop.run_until_cancelled(tick.tick()).await.is_some() {
-        let out_of_service = lease.local_status().is_out_of_service();
+        // A stopping leader must not stand against its successor when a slow transfer expires.
+        let status = lease.local_status();
+        let out_of_service = status.is_out_of_service() || status.leaving;
         let is_eligible = should_campaign(out_of_service, lease.time_since_leader_response());
         if out_of_service && is_eligible && !was_eligible {
             tracing::warn!(
                 "no leader is responding, so this node is taking part in leader elections again even though it is \
-                 drained or withdrawn"
+                 drained, withdrawn or stopping"
             );
         }
         was_eligible = is_eligible;

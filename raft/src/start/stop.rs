@@ -21,7 +21,7 @@ impl ReplicaComponents {
     pub(crate) async fn stop(&self) {
         self.transfer_leadership().await;
         self.stop.cancel();
-        if let Err(error) = self.state.raft().shutdown().await {
+        if let Err(error) = self.state.raft().try_shutdown().await {
             tracing::warn!(%error, "the consensus core did not shut down cleanly");
         }
         self.tasks.close();
