@@ -272,7 +272,9 @@ impl OutboundNetwork {
     /// Opens a TCP connection as an attempt would, and closes it without sending anything. Returns `None` if the
     /// host's addresses are blocked.
     pub async fn check_reachability(&self, host: &str, port: u16) -> Option<Reachability> {
-        self.streams.tcp_connector.check_reachability(host, port).await
+        let mut connector = self.streams.tcp_connector.clone();
+        connector.resolver = connector.resolver.for_checks();
+        connector.check_reachability(host, port).await
     }
 
     /// Returns the tenant's identity. There is none if a destination is opened only to validate it.

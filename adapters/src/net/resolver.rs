@@ -34,6 +34,8 @@ pub(crate) struct GuardedResolver {
     lookups: LimitedDnsResolver,
     /// Separate lookups for the operator's own names, so that customers' names cannot delay them.
     operator_lookups: LimitedDnsResolver,
+    /// Separate lookups for checks of the node's network, so that one tenant's hanging lookups cannot fail them.
+    check_lookups: LimitedDnsResolver,
 }
 
 /// A host has no allowed address.
@@ -54,6 +56,15 @@ impl GuardedResolver {
             guard,
             lookups: LimitedDnsResolver::with_system_resolver(),
             operator_lookups: LimitedDnsResolver::with_system_resolver(),
+            check_lookups: LimitedDnsResolver::with_system_resolver(),
+        }
+    }
+
+    /// Returns a resolver whose lookups never wait for those of attempts.
+    pub(crate) fn for_checks(&self) -> Self {
+        Self {
+            lookups: self.check_lookups.clone(),
+            ..self.clone()
         }
     }
 
