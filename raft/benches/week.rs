@@ -92,7 +92,7 @@ async fn run_node(data: &Path, target_index: u64) {
     let started_at = Instant::now();
     let mut config = ReplicaConfig::new(NODE, data.to_owned(), peer);
     if let Ok(limit) = std::env::var("LIMIT") {
-        config.log.entries = limit.parse().unwrap();
+        config.log.target.entries = limit.parse().unwrap();
     }
     let replica = Replica::start(config, Arc::new(SystemClock)).await.unwrap();
     let addresses = NodeAddresses {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use openraft::SnapshotPolicy;
 use pushrail_model::ids::NodeId;
+pub use pushrail_rocks::RocksOptions;
 
 use crate::error::StartError;
 use crate::status::BuildInfo;
@@ -26,8 +27,8 @@ pub const PROPOSE_DEADLINE: Duration = Duration::from_millis(4_800);
 /// The default limit on the difference between the members' wall clocks.
 pub const CLOCK_BOUND: Duration = Duration::from_secs(10);
 
-/// The default rate limit for sending snapshots. It is low enough to have little effect on client traffic.
-pub const SNAPSHOT_BYTES_PER_SECOND: u64 = 32 * 1024 * 1024;
+/// The default rate limit for sending snapshots. It copies 2 TB in under six hours, and fits a link of 1 Gbit/s.
+pub const SNAPSHOT_BYTES_PER_SECOND: u64 = 100 * 1024 * 1024;
 
 /// The default time within which erased data is removed from a node's disk.
 pub const ERASE_WITHIN: Duration = Duration::from_secs(24 * 60 * 60);
@@ -48,6 +49,8 @@ pub struct ReplicaConfig {
     pub clock_bound: Duration,
     /// The policy for the background scrub, which reads the whole state to detect corruption.
     pub scrub: ScrubPolicy,
+    /// The memory and file sizes of the state.
+    pub store: RocksOptions,
     /// The size limits of the log.
     pub log: LogLimits,
     /// The rate limit for sending snapshots, shared by all transfers from this node.
@@ -74,6 +77,7 @@ impl ReplicaConfig {
             timings: RaftTimings::default(),
             clock_bound: CLOCK_BOUND,
             scrub: ScrubPolicy::default(),
+            store: RocksOptions::default(),
             log: LogLimits::default(),
             snapshot_bytes_per_second: SNAPSHOT_BYTES_PER_SECOND,
             erase_within: ERASE_WITHIN,
@@ -86,8 +90,11 @@ impl ReplicaConfig {
 }
 
 /// The policy for the background scrub of the state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ScrubPolicy {
+    /// The scrub runs continuously at a rate that follows the size of the state.
+    #[default]
+    Automatic,
     /// The scrub is disabled.
     Never,
     /// The scrub runs continuously at a limited rate.
@@ -97,30 +104,36 @@ pub enum ScrubPolicy {
     },
 }
 
-impl Default for ScrubPolicy {
-    /// Returns a low rate that has little effect on the disk: a gigabyte takes about 15 minutes.
-    fn default() -> Self {
-        Self::Paced {
-            bytes_per_second: 1024 * 1024,
-        }
-    }
-}
-
-/// The log size above which the oldest entries are purged. A purge shrinks the log only to about three quarters of the
-/// limit that it exceeded, so that nodes that were offline can still catch up from the log.
+/// The sizes above which the log's oldest entries are purged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogLimits {
-    /// The maximum size on disk.
+    /// The limit while no member needs the oldest entries. `max` applies instead where it is lower.
+    pub target: LogSize,
+    /// The limit while entries are kept for a member that is behind.
+    pub max: LogSize,
+}
+
+/// The size of a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LogSize {
+    /// The size on disk.
     pub bytes: u64,
-    /// The maximum number of entries. Each uses a few hundred bytes of memory.
+    /// The number of entries. Each uses about 150 bytes of memory.
     pub entries: u64,
 }
 
 impl Default for LogLimits {
+    /// Returns limits whose maximum lasts about nine hours at 1,000 events per second.
     fn default() -> Self {
         Self {
-            bytes: 1024 * 1024 * 1024,
-            entries: 250_000,
+            target: LogSize {
+                bytes: 1 << 30,
+                entries: 250_000,
+            },
+            max: LogSize {
+                bytes: 32 << 30,
+                entries: 2_000_000,
+            },
         }
     }
 }
@@ -186,6 +199,8 @@ pub(crate) fn openraft_config(timings: &RaftTimings) -> Result<openraft::Config,
         install_snapshot_timeout: 600_000,
         // The byte limit in `limited_get_log_entries` is normally reached before this limit on the number of entries.
         max_payload_entries: 512,
+        // A node whose `apply` hangs keeps voting. The waiting commands hold no payloads.
+        enable_unbounded_state_machine_buffer: Some(true),
         api_batch_capacity: Some(4096),
         api_batch_linger_ms: Some(0),
         // Retry an unreachable node quickly, because it may be needed for a majority as soon as it is back.

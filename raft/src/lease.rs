@@ -7,6 +7,7 @@
 pub(crate) mod catchup;
 pub(crate) mod leader_client;
 pub(crate) mod leader_service;
+pub(crate) mod log_positions;
 pub(crate) mod renewal;
 pub(crate) mod table;
 
@@ -23,6 +24,7 @@ use crate::config::LEASE_DURATION;
 use crate::disk::DiskSpace;
 use crate::faulty::{self, InjectedBug};
 use crate::lease::catchup::CatchUpProgress;
+use crate::lease::log_positions::LogPositions;
 use crate::status::health::Fault;
 use crate::status::{CertificateExpiry, PendingWork};
 use crate::time::clock::Clock;
@@ -37,7 +39,7 @@ const COMMIT_HISTORY_LEN: usize = 32;
 const LAPSE_THRESHOLD: Duration = Duration::from_millis(1_880);
 
 /// The leader's response to a lease request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LeaseGrant {
     /// The leader's term.
     pub term: u64,
@@ -54,6 +56,8 @@ pub(crate) struct LeaseGrant {
     pub disk_reserve_reached: Option<bool>,
     /// How late deliveries start because of a CPU shortage. This is the longest such delay that any member reports.
     pub delivery_lag: Duration,
+    /// How much of the log the members have, or `None` if the leader's version does not announce it.
+    pub log_positions: Option<LogPositions>,
 }
 
 /// A point-in-time view of this node's lease and the state's time. Get a new view before each decision.
@@ -175,6 +179,7 @@ struct LeaseState {
     // Whether the cluster has reached its disk reserve, as a leader last announced it.
     disk_reserve_reached: Option<bool>,
     delivery_lag: Duration,
+    log_positions: Option<LogPositions>,
 }
 
 impl LeaseState {
@@ -192,7 +197,10 @@ impl LeaseTracker {
         Self {
             clock,
             state_time_floor: Arc::new(AtomicU64::new(0)),
-            lease_state: Mutex::default(),
+            lease_state: Mutex::new(LeaseState {
+                log_positions: Some(LogPositions::default()),
+                ..LeaseState::default()
+            }),
             reported: Mutex::default(),
             urgent: Notify::new(),
         }
@@ -204,6 +212,8 @@ impl LeaseTracker {
         let mut lease_state = self.lease_state.lock().unwrap_or_else(PoisonError::into_inner);
         lease_state.disk_reserve_reached = grant.disk_reserve_reached.or(lease_state.disk_reserve_reached);
         lease_state.delivery_lag = grant.delivery_lag;
+        let known = lease_state.log_positions.take().unwrap_or_default();
+        lease_state.log_positions = grant.log_positions.as_ref().map(|new| known.merge(new));
         let expired_at_leader = lease_state.has_expired_at_leader(grant.state_time, now);
         // Advance the announced times from the moment when the response arrived, not from when the request was sent.
         // This node's time is then never ahead of the leader's, so no delivery becomes due early.
@@ -319,6 +329,13 @@ impl LeaseTracker {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .delivery_lag
+    }
+
+    /// Returns the members' positions that leaders have announced since this node started. Returns `None` if the last
+    /// leader's version does not announce them.
+    pub(crate) fn log_positions(&self) -> Option<LogPositions> {
+        let lease_state = self.lease_state.lock().unwrap_or_else(PoisonError::into_inner);
+        lease_state.log_positions.clone()
     }
 
     pub(crate) fn report_leaving(&self) {

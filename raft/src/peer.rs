@@ -47,9 +47,6 @@ use crate::wire::proto::peer_client::PeerClient;
 
 /// The timeout for opening an append stream.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
-/// The delay before retrying a stream that failed to open. It is short, because a returning node may be needed for a
-/// majority.
-const REOPEN_DELAY: Duration = Duration::from_millis(200);
 /// How long the oldest pending request may wait for a response. It is long enough for several syncs of a
 /// slow disk. A dead connection fails sooner, when it misses its keepalive.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -279,6 +276,11 @@ impl<'s> AppendResponseReader<'s> {
         reader.received += 1;
         reader.last_progress_at = Instant::now();
         let keep_going = matches!(appended, Ok(Ok(_)));
+        let next_index = reader.peer.acknowledged.load(Ordering::Acquire);
+        if keep_going && reader.peer.log.is_abandoned(next_index) {
+            let status = Status::out_of_range("the node needs log entries that must be purged");
+            return Some((Err(unreachable_error(&status)), None));
+        }
         Some((appended, keep_going.then_some(reader)))
     }
 }
@@ -314,16 +316,7 @@ impl NetStreamAppend<TypeConfig> for PeerConnection {
                 let (input, merge) = crate::faulty::fake_early_acks(input);
                 return self.open_append_stream(input).await.map(merge);
             }
-            match self.open_append_stream(input).await {
-                Ok(responses) => Ok(responses),
-                Err(error) => {
-                    // Sleep here before the Raft core retries. The core backs off only if a request was taken from its
-                    // stream, which does not happen when the call fails to open. Without this delay, the core would
-                    // retry in a busy loop while the peer is down.
-                    sleep(REOPEN_DELAY).await;
-                    Err(error)
-                }
-            }
+            self.open_append_stream(input).await
         })
     }
 }
@@ -385,11 +378,19 @@ impl NetSnapshot<TypeConfig> for PeerConnection {
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let sending = async {
-            let status =
-                match send::send_snapshot(&self.peers, self.target, &self.address(), &vote, snapshot).await {
-                    Ok(vote) => return Ok(SnapshotResponse::new(vote)),
-                    Err(status) => status,
-                };
+            let status = match send::send_snapshot(
+                &self.peers,
+                &self.log,
+                self.target,
+                &self.address(),
+                &vote,
+                snapshot,
+            )
+            .await
+            {
+                Ok(vote) => return Ok(SnapshotResponse::new(vote)),
+                Err(status) => status,
+            };
             let error = self.record_unreachable(status.clone());
             // Back off after these errors, because they indicate a disk problem and each retry creates a new
             // checkpoint. A lost connection is retried sooner.

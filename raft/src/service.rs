@@ -341,6 +341,7 @@ impl Peer for PeerService {
             disk_reserve_reached: grant.disk_reserve_reached == Some(true),
             delivery_lag: Span::from_duration(grant.delivery_lag).0,
             disk_reserve_undecided: grant.disk_reserve_reached.is_none(),
+            log_positions: grant.log_positions.map(Into::into),
         }))
     }
 

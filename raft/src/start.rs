@@ -50,6 +50,7 @@ use crate::status::BuildInfo;
 use crate::supervisor::TaskSupervisor;
 use crate::tasks::clock_monitor::ClockMonitor;
 use crate::tasks::disk;
+use crate::tasks::eras::EraClock;
 use crate::tasks::eraser::DiskEraser;
 use crate::tasks::reclaimer::SpaceReclaimer;
 use crate::tasks::trim::LogTrimmer;
@@ -132,7 +133,7 @@ impl ReplicaComponents {
         let opened = {
             let config = config.clone();
             let hints = hints.clone();
-            core.spawn_blocking(move || NodeStores::open(&config.data_dir, config.node, config.scrub, hints))
+            core.spawn_blocking(move || NodeStores::open(&config.data_dir, config.node, config.scrub, config.store, hints))
                 .await
                 .map_err(|error| StartError::Core(error.to_string()))??
         };
@@ -189,7 +190,9 @@ impl ReplicaComponents {
 
         let supervisor = TaskSupervisor::new(failed.clone(), stop.clone());
 
-        let (proposer, proposing) = proposer::new_proposer_task(raft.clone(), Arc::clone(&time));
+        let paced = Arc::new(AtomicBool::new(false));
+        let (proposer, proposing) =
+            proposer::new_proposer_task(raft.clone(), Arc::clone(&time), Arc::clone(&paced));
         tasks.spawn_on(supervisor.supervise("the proposer", proposing), &core);
         let leader_service = Arc::new(LeaderService::new(
             state.clone(),
@@ -256,6 +259,10 @@ impl ReplicaComponents {
             state: state.clone(),
             log: log.clone(),
             limits: config.log,
+            lease: Arc::clone(&lease),
+            paced,
+            first_at_start: log.extent().first,
+            requested_first: Arc::default(),
             peers: Arc::clone(&peers),
             dir: Arc::clone(&dir),
             stop: stop.clone(),
@@ -273,6 +280,13 @@ impl ReplicaComponents {
             tasks.spawn_on(supervisor.supervise("the eraser", eraser.run()), &core);
         }
         tasks.spawn_on(supervisor.supervise("the log purger", trimmer.run()), &core);
+        let eras = EraClock {
+            node: config.node,
+            state: opened.state.clone(),
+            clock: Arc::clone(&clock),
+            stop: stop.clone(),
+        };
+        tasks.spawn_on(supervisor.supervise("the era clock", eras.run()), &core);
         let reclaimer = SpaceReclaimer {
             state: opened.state.clone(),
             snapshots: snapshots.clone(),

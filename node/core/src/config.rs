@@ -68,7 +68,7 @@ pub struct Config {
     pub credentials: CredentialsConfig,
     /// Replication.
     pub raft: RaftConfig,
-    /// Integrity checks of the replicated state.
+    /// The memory and the integrity checks of the replicated state.
     pub state: StateConfig,
     /// The disk.
     pub disk: DiskConfig,
@@ -193,6 +193,10 @@ pub struct RaftConfig {
     pub election_max: Duration,
     /// The maximum allowed difference between the nodes' wall clocks.
     pub clock_bound: Duration,
+    /// The size of the log on disk at which the entries that no member needs are purged.
+    pub log_bytes_target: usize,
+    /// The number of entries in the log at which the entries that no member needs are purged.
+    pub log_entries_target: u64,
     /// The size of the log on disk at which its oldest entries are purged.
     pub log_bytes_max: usize,
     /// The number of entries in the log at which its oldest entries are purged.
@@ -206,9 +210,12 @@ pub struct RaftConfig {
 /// Integrity checks of the replicated state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StateConfig {
-    /// Speed of the background check for damaged data, in bytes per second; 0 turns it off.
-    pub scrub_bytes_per_second: usize,
-    /// Time between two comparisons of the nodes' states; zero turns the schedule off.
+    /// The memory for RocksDB's write buffers and cache, in bytes.
+    pub memory_bytes: usize,
+    /// Speed of the background check for damaged data, in bytes per second; 0 turns it off. With `None`, it follows
+    /// the size of the state.
+    pub scrub_bytes_per_second: Option<usize>,
+    /// Time in which the nodes compare a tenth of their states; zero turns the schedule off.
     pub verify_every: Duration,
 }
 
@@ -348,14 +355,24 @@ impl Config {
                 "10s",
                 parsers::duration_in_range("1s", "1h"),
             ),
+            log_bytes_target: keys.read_or_default(
+                "raft.log_bytes_target",
+                "1GiB",
+                parsers::size_in_range(16 << 20, 1 << 40),
+            ),
+            log_entries_target: keys.read_or_default(
+                "raft.log_entries_target",
+                "250000",
+                parsers::u64_in_range(100, 10_000_000),
+            ),
             log_bytes_max: keys.read_or_default(
                 "raft.log_bytes_max",
-                "1GiB",
+                "32GiB",
                 parsers::size_in_range(64 << 20, 1 << 40),
             ),
             log_entries_max: keys.read_or_default(
                 "raft.log_entries_max",
-                "250000",
+                "2000000",
                 parsers::u64_in_range(100, 10_000_000),
             ),
             erase_within: keys.read_or_default(
@@ -365,15 +382,16 @@ impl Config {
             ),
             snapshot_bytes_per_second: keys.read_or_default(
                 "raft.snapshot_bytes_per_second",
-                "32MiB",
+                "100MiB",
                 parsers::size_in_range(1 << 20, 1 << 40),
             ),
         };
         let state = StateConfig {
+ memory_bytes: keys.read_or_default("state.memory_bytes", "128MiB", parsers::size_in_range(4 << 20, 1 << 40)),
             scrub_bytes_per_second: keys.read_or_default(
                 "state.scrub_bytes_per_second",
-                "1MiB",
-                parsers::size_in_range(0, 1 << 30),
+                "auto",
+                parsers::or_auto(parsers::size_in_range(0, 1 << 30)),
             ),
             verify_every: keys.read_or_default(
                 "state.verify_every",

@@ -10,7 +10,9 @@ use futures::future::BoxFuture;
 use pushrail_adapters::drivers::DriverProcessConfig;
 use pushrail_adapters::net::{DnsSource, NetConfig, NetError, OutboundNetwork};
 use pushrail_console::{self, Console};
-use pushrail_raft::config::{AllowAllFilter, LogLimits, PeerFilter, RaftTimings, ReplicaConfig, ScrubPolicy};
+use pushrail_raft::config::{
+    AllowAllFilter, LogLimits, LogSize, PeerFilter, RaftTimings, ReplicaConfig, ScrubPolicy,
+};
 use pushrail_raft::error::{FatalError, StartError};
 use pushrail_raft::port::PortKind;
 use pushrail_raft::replica::Replica;
@@ -354,15 +356,23 @@ fn replica_config(config: &Config, peers: Arc<dyn PeerFilter>, tls: Option<PeerT
             election_max: config.raft.election_max,
         },
         clock_bound: config.raft.clock_bound,
+        store: pushrail_raft::config::RocksOptions::with_memory(config.state.memory_bytes),
         scrub: match config.state.scrub_bytes_per_second {
-            0 => ScrubPolicy::Never,
-            bytes => ScrubPolicy::Paced {
+            None => ScrubPolicy::Automatic,
+            Some(0) => ScrubPolicy::Never,
+            Some(bytes) => ScrubPolicy::Paced {
                 bytes_per_second: bytes as u64,
             },
         },
         log: LogLimits {
-            bytes: config.raft.log_bytes_max as u64,
-            entries: config.raft.log_entries_max,
+            target: LogSize {
+                bytes: config.raft.log_bytes_target as u64,
+                entries: config.raft.log_entries_target,
+            },
+            max: LogSize {
+                bytes: config.raft.log_bytes_max as u64,
+                entries: config.raft.log_entries_max,
+            },
         },
         snapshot_bytes_per_second: config.raft.snapshot_bytes_per_second as u64,
         erase_within: config.raft.erase_within,

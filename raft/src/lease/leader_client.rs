@@ -116,6 +116,7 @@ impl LeaderClient {
             length: Span(response.length).as_duration(),
             delivery_lag: Span(response.delivery_lag).as_duration(),
             disk_reserve_reached: (!response.disk_reserve_undecided).then_some(response.disk_reserve_reached),
+            log_positions: response.log_positions.map(Into::into),
         })
     }
 

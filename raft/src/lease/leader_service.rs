@@ -20,6 +20,7 @@ use tokio::time::{timeout, timeout_at};
 use crate::config::{LEASE_DURATION, REACHABILITY_TIMEOUT};
 use crate::disk;
 use crate::error::ReadError;
+use crate::lease::log_positions::LogPositions;
 use crate::lease::table::LeaseTable;
 use crate::lease::{LeaseGrant, LeaseTracker};
 use crate::membership;
@@ -161,6 +162,7 @@ impl LeaderService {
             length: Duration::ZERO,
             disk_reserve_reached: self.disk_reserve_reached(),
             delivery_lag: self.delivery_lag(),
+            log_positions: Some(self.log_positions(commit)),
         };
         if report.behind || !self.is_reachable(node) {
             return Ok(base_grant);
@@ -180,6 +182,25 @@ impl LeaderService {
             length: LEASE_DURATION,
             ..base_grant
         })
+    }
+
+    /// Returns the members' positions in the log, including those that only earlier leaders have seen.
+    fn log_positions(&self, commit: LogIndex) -> LogPositions {
+        let mut positions = self.own_lease.log_positions().unwrap_or_default();
+        let replication = self.state.raft().metrics().borrow_watched().replication.clone();
+        let transfers = self.peers.snapshot_transfers();
+        for (node, matched) in replication.unwrap_or_default() {
+            let node = NodeId(node);
+            // Uncommitted entries do not count, because another leader may replace them.
+            let matched = matched.map(|id| commit.min(LogIndex(id.index)));
+            let copied = transfers
+                .progress_for(node)
+                .and(transfers.log_needed_after_index());
+            if let Some(last) = matched.max(copied) {
+                positions.advance(node, last.0 + 1);
+            }
+        }
+        positions
     }
 
     /// Returns the highest delivery lag that any live member reports.

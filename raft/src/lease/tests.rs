@@ -20,6 +20,7 @@ fn grant(commit: u64, state_time: Timestamp) -> LeaseGrant {
         length: LEASE_DURATION,
         disk_reserve_reached: None,
         delivery_lag: Duration::ZERO,
+        log_positions: None,
     }
 }
 

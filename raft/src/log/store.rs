@@ -6,6 +6,7 @@
 mod open;
 
 use std::io;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::thread::JoinHandle;
@@ -77,6 +78,7 @@ struct SharedLog {
     group: Arc<GroupCommit>,
     // The size in bytes and the number of entries when the log was last measured.
     last_size: Mutex<(u64, u64)>,
+    abandoned_before: AtomicU64,
 }
 
 impl LogStore {
@@ -164,6 +166,20 @@ impl LogStore {
         before
             .map(|file| file.log_state.last().map_or(0, |id| id.0.index))
             .max()
+    }
+
+    /// Stops the replication of the entries before `index`, whose purge has been requested. The Raft core postpones a
+    /// purge for as long as it is sending the entries, which a slow follower could prolong without limit.
+    pub(crate) fn abandon_before(&self, index: u64) {
+        self.owner
+            .shared
+            .abandoned_before
+            .fetch_max(index, Ordering::Relaxed);
+    }
+
+    /// Whether the entry at `index` must no longer be replicated.
+    pub(crate) fn is_abandoned(&self, index: u64) -> bool {
+        index < self.owner.shared.abandoned_before.load(Ordering::Relaxed)
     }
 
     /// Returns the entry at `index`, or `None` if it is absent or unreadable.

@@ -7,6 +7,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -18,7 +19,7 @@ use pushrail_machine::codec;
 use pushrail_machine::responses::{BatchResponses, BatchResult};
 use pushrail_model::ids::{BatchNumber, NodeId};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::config::PROPOSE_DEADLINE;
 use crate::metrics;
@@ -35,6 +36,9 @@ const ENTRIES_IN_FLIGHT: u32 = 8;
 const FILL_WAIT: Duration = Duration::from_millis(5);
 /// How long the leader delays non-urgent batches, in the hope that they can share an entry with an urgent batch.
 const PIGGYBACK_WAIT: Duration = Duration::from_millis(50);
+/// The minimum interval between entries that are not full, while a long log is kept for a member. Every entry in the
+/// log uses memory, and at this interval six hours are about a million entries.
+const PACED_INTERVAL: Duration = Duration::from_millis(20);
 /// The maximum number of batches waiting to be proposed, each up to about 1 MiB. This is enough for all pending batches
 /// of five nodes.
 const QUEUE_CAPACITY: usize = 64;
@@ -158,15 +162,18 @@ fn reject_on_shutdown(arrival: &IncomingBatch) {
     arrival.reply.send(arrival.copy.number, outcome);
 }
 
-/// Returns a handle and the proposer's task, which runs until all handles are dropped.
+/// Returns a handle and the proposer's task, which runs until all handles are dropped. While `paced` is set, it
+/// proposes fewer and larger entries.
 pub(crate) fn new_proposer_task(
     raft: Raft,
     time: Arc<LeaderClock>,
+    paced: Arc<AtomicBool>,
 ) -> (ProposerHandle, impl Future<Output = ()> + Send + 'static) {
     let (arrivals, receiver) = mpsc::channel(QUEUE_CAPACITY);
     let proposer = EntryProposer {
         raft,
         time,
+        paced,
         arrivals: receiver,
         retained: None,
     };
@@ -176,6 +183,7 @@ pub(crate) fn new_proposer_task(
 struct EntryProposer {
     raft: Raft,
     time: Arc<LeaderClock>,
+    paced: Arc<AtomicBool>,
     arrivals: mpsc::Receiver<IncomingBatch>,
     // A batch that did not fit in the previous entry.
     retained: Option<IncomingBatch>,
@@ -191,7 +199,14 @@ impl EntryProposer {
                 return;
             };
             let incoming = self.collect_batches(first, &permits).await;
+            let waiting = incoming.iter().chain(&self.retained).map(IncomingBatch::cost);
+            let is_full = !waiting
+                .fold(BatchCost::default(), BatchCost::plus)
+                .fits_in_entry();
             self.propose_entry(incoming, permit).await;
+            if !is_full && self.paced.load(Ordering::Relaxed) {
+                sleep(PACED_INTERVAL).await;
+            }
         }
     }
 

@@ -123,6 +123,7 @@ impl LogStore {
             log: RwLock::new(log),
             group: Arc::new(group),
             last_size: Mutex::default(),
+            abandoned_before: 0.into(),
         });
         let for_thread = Arc::clone(&shared);
         let thread = std::thread::Builder::new()
