@@ -201,11 +201,13 @@ pub(crate) const LEVEL0_FILES: u8 = 8;
 
 /// The options of an era that receives no new events. RocksDB leaves its files alone until `merge_late_changes` sizes
 /// its levels, and it never stalls writes.
-pub(crate) const FINISHED_ERA_OPTIONS: [(&str, &str); 4] = [
+pub(crate) const FINISHED_ERA_OPTIONS: [(&str, &str); 5] = [
     ("enable_blob_files", "false"),
     ("disable_auto_compactions", "true"),
     ("level0_slowdown_writes_trigger", "10000"),
     ("level0_stop_writes_trigger", "10000"),
+    // The first read after each range deletion sorts all range tombstones in the memtable.
+    ("memtable_max_range_deletions", "2000"),
 ];
 
 /// The resources that a database's column families share.
