@@ -460,7 +460,8 @@ const fn identity_version_for_format(format: u32) -> u8 {
     match format {
         ..=format::FORMAT_V1 => FIRST_VERSION,
         format::FORMAT_V2 => FIRST_VERSION + 1,
-        format::FORMAT_V3.. => FIRST_VERSION + 2,
+        format::FORMAT_V3 => FIRST_VERSION + 2,
+        format::FORMAT_V4.. => FIRST_VERSION + 3,
     }
 }
 

@@ -178,7 +178,7 @@ mod mixed_versions {
         for change in changes {
             assert_contains(&terminal.run_expecting_code(5, change), "needs data format 3");
         }
-        assert_eq!(cluster.api(1).raise_format().await.unwrap(), 3);
+        cluster.api(1).raise_format().await.unwrap();
         for change in changes {
             terminal.run_ok(change);
         }

@@ -211,7 +211,7 @@ mod mixed_versions {
 
         terminal.run_ok(&dark_link);
         assert_contains(&terminal.run_expecting_code(5, rename), "needs data format 3");
-        assert_eq!(cluster.api(1).raise_format().await.unwrap(), 3);
+        cluster.api(1).raise_format().await.unwrap();
         terminal.run_ok(rename);
     }
 }

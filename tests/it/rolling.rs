@@ -77,7 +77,7 @@ pub(crate) async fn wait_for_acknowledged(publishers: &PublisherPool, events: us
 }
 
 /// Takes a node out of service, as `pushrail node drain` does.
-async fn drain_node(env: &mut TestEnv, node: u64) {
+pub(crate) async fn drain_node(env: &mut TestEnv, node: u64) {
     let address = env.cluster.node(node).client_address().to_string();
     let client = Client::new([address]).unwrap();
     eventually("the node is drained", WAIT_TIMEOUT, || async {

@@ -2,8 +2,8 @@
 //! members can read that format. Until then, no command that needs the new format may enter the log, because an older
 //! node would stop when it reached that command.
 //!
-//! Invariant: formats 1 to 3 are released and frozen. The next addition to what is stored or replicated, even a field
-//! or a new value of a setting, must introduce format 4.
+//! Invariant: formats 1 to 3 are released and frozen. Every addition to what is stored or replicated, even a field
+//! or a new value of a setting, must require format 4.
 
 use crate::ids::{DestinationId, RouteId, TenantId};
 
@@ -15,8 +15,10 @@ pub const FORMAT_V2: u32 = 2;
 /// The third format, released in 0.2.0. Its additions include event types, portal settings, tenant profiles,
 /// recoveries, backfills, the issuer, trace contexts, and more destination settings.
 pub const FORMAT_V3: u32 = 3;
+/// The fourth format, which is not released yet. It stores events by era, and compares the nodes' states in slices.
+pub const FORMAT_V4: u32 = 4;
 /// The newest format that this version reads. It also reads all older ones.
-pub const NEWEST: u32 = FORMAT_V3;
+pub const NEWEST: u32 = FORMAT_V4;
 
 /// The length limit of an id in the first format.
 const V1_NAME_BYTES_MAX: usize = 64;
