@@ -24,14 +24,22 @@ pub const RAFT_SNAPSHOT_INDEX: &str = "pushrail_raft_snapshot_index";
 pub const SNAPSHOTS_INSTALLED_TOTAL: &str = "pushrail_snapshots_installed_total";
 /// Bytes of snapshots that this node has sent.
 pub const SNAPSHOT_SENT_BYTES_TOTAL: &str = "pushrail_snapshot_sent_bytes_total";
+/// The disk space that this node lacks for the snapshot that it is offered.
+pub const SNAPSHOT_MISSING_BYTES: &str = "pushrail_snapshot_missing_bytes";
 /// Bytes of the state that the background scrub has verified.
 pub const SCRUB_BYTES_TOTAL: &str = "pushrail_scrub_bytes_total";
 /// Completed rounds of the background scrub.
 pub const SCRUB_ROUNDS_TOTAL: &str = "pushrail_scrub_rounds_total";
 /// The fraction of the state that the current scrub round has read.
 pub const SCRUB_PROGRESS_RATIO: &str = "pushrail_scrub_progress_ratio";
+/// How long the current scrub round has exceeded its time limit.
+pub const SCRUB_OVERDUE_SECONDS: &str = "pushrail_scrub_overdue_seconds";
 /// 1 while this node's disk may still hold erased payloads, else 0.
 pub const ERASURE_PENDING: &str = "pushrail_erasure_pending";
+/// 1 while this node's disk may still hold destroyed keys of private events, else 0.
+pub const KEY_ERASURE_PENDING: &str = "pushrail_key_erasure_pending";
+/// How long ago erased data should have been removed from this node's disk, by `kind`: `payloads`, `keys`.
+pub const ERASURE_OVERDUE_SECONDS: &str = "pushrail_erasure_overdue_seconds";
 /// How long applying one group of entries took.
 pub const APPLY_DURATION_SECONDS: &str = "pushrail_apply_duration_seconds";
 /// The time left on this node's lease, during which it may start attempts.
@@ -65,6 +73,10 @@ pub const DISK_RESERVE_REACHED: &str = "pushrail_disk_reserve_reached";
 pub const STATE_MISMATCH: &str = "pushrail_state_mismatch";
 /// When this node's state last agreed with that of a majority.
 pub const STATE_VERIFIED_TIMESTAMP_SECONDS: &str = "pushrail_state_verified_timestamp_seconds";
+/// How late the scheduled comparison of the nodes' states is.
+pub const VERIFICATION_OVERDUE_SECONDS: &str = "pushrail_verification_overdue_seconds";
+/// Bytes of keys and values that this node has read for comparisons.
+pub const VERIFICATION_READ_BYTES_TOTAL: &str = "pushrail_verification_read_bytes_total";
 /// 1 while this node has a fault, else 0, by `cause`: `sync_stalled`, `apply_stalled`, `lagging`, `outbound_network`.
 pub const NODE_FAULT: &str = "pushrail_node_fault";
 /// 1 while this node has given up its work because of a fault, else 0, by `cause`.
@@ -81,3 +93,13 @@ pub const PEER_ROUND_TRIP_SECONDS: &str = "pushrail_peer_round_trip_seconds";
 pub const MEMBERS: &str = "pushrail_members";
 /// The number of members that respond to this node, including itself.
 pub const MEMBERS_LIVE: &str = "pushrail_members_live";
+/// Eras in this node's state. An era holds the events of about a day.
+pub const STATE_ERAS: &str = "pushrail_state_eras";
+/// Finished eras that this node has not sealed yet.
+pub const STATE_UNSEALED_ERAS: &str = "pushrail_state_unsealed_eras";
+/// Size of the files of all eras.
+pub const STATE_EVENT_BYTES: &str = "pushrail_state_event_bytes";
+/// Size of the files written for eras, except those that were replaced within half a second.
+pub const STATE_EVENT_WRITTEN_BYTES_TOTAL: &str = "pushrail_state_event_written_bytes_total";
+/// Size of the files that replaced files with erased payloads.
+pub const ERASURE_REWRITTEN_BYTES_TOTAL: &str = "pushrail_erasure_rewritten_bytes_total";

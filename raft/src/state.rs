@@ -19,10 +19,12 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
+use pushrail_machine::query::VerificationPoint;
 use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table};
 use pushrail_model::ids::LogIndex;
 use pushrail_rocks::{RocksOptions, RocksProperties, RocksStore};
 use tokio::sync::{Notify, watch};
+use tokio_util::sync::CancellationToken;
 
 use crate::error::{FatalError, io_error};
 use crate::hints::HintSender;
@@ -96,11 +98,25 @@ struct SharedState {
     retired: Mutex<Vec<Arc<StoreGeneration>>>,
     progress: watch::Sender<ApplyProgress>,
     failure: watch::Sender<Option<FatalError>>,
-    /// The view whose digest is to be computed. It is stored here until the verifier takes it.
-    to_verify: Mutex<Option<pushrail_rocks::StateView>>,
+    verifications: Mutex<Verifications>,
     verify: Notify,
     hints: HintSender,
     stopwatches: Arc<StateStopwatches>,
+}
+
+/// A view whose digest is to be computed.
+pub(crate) struct VerificationRequest {
+    pub(crate) view: pushrail_rocks::StateView,
+    pub(crate) point: VerificationPoint,
+    pub(crate) cancelled: CancellationToken,
+}
+
+#[derive(Default)]
+struct Verifications {
+    /// The request that the verifier has not taken yet.
+    waiting: Option<VerificationRequest>,
+    /// Cancels all requests made so far.
+    cancel: CancellationToken,
 }
 
 impl StateHandle {
@@ -147,7 +163,7 @@ impl StateHandle {
                 retired: Mutex::default(),
                 progress: watch::Sender::new(progress),
                 failure: watch::Sender::new(None),
-                to_verify: Mutex::default(),
+                verifications: Mutex::default(),
                 verify: Notify::new(),
                 hints,
                 stopwatches: Arc::default(),
@@ -224,29 +240,41 @@ impl StateHandle {
     }
 
     /// Saves a view of the current state, from which the verifier computes a digest. Only the applier calls this.
-    pub(crate) fn request_verification(&self) {
-        *self
-            .shared
-            .to_verify
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner) = Some(self.current_generation().store.view());
+    pub(crate) fn request_verification(&self, point: VerificationPoint) {
+        let mut verifications = self.lock_verifications();
+        // A slice never replaces a comparison of the whole state, for which an operator may be waiting.
+        let waiting = verifications.waiting.as_ref();
+        if point.slice_bytes > 0 && waiting.is_some_and(|waiting| waiting.point.slice_bytes == 0) {
+            return;
+        }
+        verifications.waiting = Some(VerificationRequest {
+            view: self.current_generation().store.view(),
+            point,
+            cancelled: verifications.cancel.child_token(),
+        });
         self.shared.verify.notify_one();
     }
 
     /// Waits for the next view that [`StateHandle::request_verification`] saves.
-    pub(crate) async fn next_view_to_verify(&self) -> pushrail_rocks::StateView {
+    pub(crate) async fn next_verification(&self) -> VerificationRequest {
         loop {
             self.shared.verify.notified().await;
-            if let Some(view) = self
-                .shared
-                .to_verify
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .take()
-            {
-                return view;
+            if let Some(request) = self.lock_verifications().waiting.take() {
+                return request;
             }
         }
+    }
+
+    /// Makes a running comparison drop its view before it reads another row. This node then reports no digest for it.
+    pub(crate) fn cancel_verification(&self) {
+        std::mem::take(&mut self.lock_verifications().cancel).cancel();
+    }
+
+    fn lock_verifications(&self) -> std::sync::MutexGuard<'_, Verifications> {
+        self.shared
+            .verifications
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Reports a fatal error that stops the node, unless one was already reported.

@@ -14,7 +14,7 @@ use openraft::storage::EntryResponder;
 use pushrail_machine::apply::apply;
 use pushrail_machine::codec::decode_entry;
 use pushrail_machine::command::Command;
-use pushrail_machine::query;
+use pushrail_machine::query::{self, VerificationPoint};
 use pushrail_machine::store::StoreError;
 use pushrail_machine::txn::Txn;
 use pushrail_model::hint::Hint;
@@ -145,7 +145,7 @@ fn apply_entries_in_one_write(
     let mut membership = None;
     let mut replies = Vec::new();
     let mut hints = Vec::new();
-    let mut needs_verification = false;
+    let mut verification = None;
     for (entry, responder) in entries {
         // Order: entries must arrive in ascending order, or one would be applied twice.
         if last >= Some(entry.log_id) {
@@ -156,15 +156,9 @@ fn apply_entries_in_one_write(
             return Err(io_error("apply an entry".into(), std::io::Error::other(text)));
         }
         last = Some(entry.log_id);
-        let responses = apply_entry(
-            &mut txn,
-            entry,
-            &mut membership,
-            &mut hints,
-            &mut needs_verification,
-        )?;
+        let responses = apply_entry(&mut txn, entry, &mut membership, &mut hints, &mut verification)?;
         replies.extend(responder.map(|responder| (responder, responses)));
-        if needs_verification
+        if verification.is_some()
             || txn.pending_row_count() >= WRITE_ROWS
             || txn.range_deletion_count() >= WRITE_RANGES
         {
@@ -178,8 +172,8 @@ fn apply_entries_in_one_write(
         &txn.into_changes(),
         &state::build_metadata_rows(&last, membership.as_ref()),
     )?;
-    if needs_verification {
-        state.request_verification();
+    if let Some(point) = verification {
+        state.request_verification(point);
     }
     state.publish_progress(ApplyProgress {
         applied: Some(last),
@@ -197,7 +191,7 @@ fn apply_entry(
     entry: LogEntry,
     membership: &mut Option<StoredMembership>,
     hints: &mut Vec<Hint>,
-    needs_verification: &mut bool,
+    verification: &mut Option<VerificationPoint>,
 ) -> Result<EntryResponses, StoreError> {
     match entry.payload {
         EntryPayload::Blank => Ok(EntryResponses::default()),
@@ -208,8 +202,9 @@ fn apply_entry(
             let applied = apply(txn, &entry)?;
             let mut commands = entry.batches.iter().flat_map(|batch| &batch.commands);
             // A duplicate batch leaves the verification row unchanged, so it starts no new comparison.
-            *needs_verification = commands.any(|command| matches!(command, Command::VerifyState(_)))
-                && query::last_state_comparison_point(txn)?.is_some_and(|row| row.index == index);
+            if commands.any(|command| matches!(command, Command::VerifyState(_) | Command::VerifySlice(_))) {
+                *verification = query::last_state_comparison_point(txn)?.filter(|row| row.index == index);
+            }
             hints.extend(applied.hints);
             Ok(EntryResponses(applied.results))
         }

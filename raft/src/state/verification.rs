@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use pushrail_machine::digest::StateDigest;
 use pushrail_model::ids::{LogIndex, NodeId};
 
@@ -16,6 +17,8 @@ pub struct StateComparison {
     pub digests: BTreeMap<NodeId, Option<StateDigest>>,
     /// Whether this node has stopped waiting for digests.
     pub finished: bool,
+    /// Where the next slice starts, once the comparison has finished. It is empty at the end of the state.
+    pub next: Bytes,
 }
 
 /// The result of a comparison.
@@ -88,6 +91,7 @@ mod tests {
                 voters: (1..=3).map(NodeId).collect(),
                 digests: (1..).map(NodeId).zip(digests).collect(),
                 finished: true,
+                next: Bytes::new(),
             };
 
             assert_eq!(comparison.outcome(), outcome);

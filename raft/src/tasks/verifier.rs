@@ -1,31 +1,30 @@
-//! Computes this node's state digest at a `VerifyState` entry, and exchanges it with the other members.
+//! Computes this node's digest at a `VerifyState` or `VerifySlice` entry, and exchanges it with the other members.
 //!
 //! Invariant: each node decides only whether its own state has diverged, so a diverged leader cannot stop other nodes.
 //!
 //! A request for a digest includes the sender's own digest. The other members therefore learn a diverged node's digest
 //! before that node stops.
 
-use std::cell::Cell;
-use std::ops::ControlFlow;
+mod scan;
+
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::join_all;
-use metrics::gauge;
-use pushrail_machine::digest::{StateDigest, digest};
-use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table};
+use metrics::{counter, gauge};
+use pushrail_machine::digest::StateDigest;
+use pushrail_machine::store::StoreError;
 use pushrail_model::ids::{LogIndex, NodeId};
-use pushrail_rocks::StateView;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::error::{FailureCause, FatalError, format_error_chain};
 use crate::local::DataDir;
-use crate::metrics::{STATE_MISMATCH, STATE_VERIFIED_TIMESTAMP_SECONDS};
+use crate::metrics::{STATE_MISMATCH, STATE_VERIFIED_TIMESTAMP_SECONDS, VERIFICATION_READ_BYTES_TOTAL};
 use crate::peer::connections::{ConnectionPurpose, PeerRegistry};
 use crate::state::verification::StateComparison;
-use crate::state::{self, StateHandle};
+use crate::state::{self, StateHandle, VerificationRequest};
 use crate::supervisor::propagate_panic;
 use crate::time::clock::Clock;
 use crate::wire::proto;
@@ -37,9 +36,6 @@ const REQUEST_INTERVAL: Duration = Duration::from_millis(200);
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a diverged node keeps running, so that it can return the result to a waiting `cluster verify` command.
 const EXIT_DELAY: Duration = Duration::from_secs(1);
-/// The digest computation pauses after this many bytes, to leave disk and CPU time for clients.
-const CHUNK_BYTES: usize = 1024 * 1024;
-const PAUSE: Duration = Duration::from_millis(10);
 
 /// Performs this node's part in comparisons of the states.
 pub(crate) struct StateVerifier {
@@ -59,6 +55,7 @@ impl StateVerifier {
     ) -> Self {
         gauge!(STATE_MISMATCH).set(0);
         gauge!(STATE_VERIFIED_TIMESTAMP_SECONDS).set(0);
+        counter!(VERIFICATION_READ_BYTES_TOTAL).increment(0);
         Self {
             peers,
             clock,
@@ -89,21 +86,31 @@ impl StateVerifier {
         let own = comparison.digest(self.peers.local_id());
         proto::DigestResponse {
             digest: own.map(encode_digest).unwrap_or_default(),
-            computing: own.is_none(),
+            computing: own.is_none() && !comparison.finished,
         }
     }
 
-    /// Runs comparisons until the node stops. A newer comparison cancels the one in progress.
+    /// Runs comparisons until the node stops.
     pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) {
         let work = async {
-            let mut view = self.state.next_view_to_verify().await;
+            let mut request = self.state.next_verification().await;
             loop {
-                view = tokio::select! {
-                    newer = self.state.next_view_to_verify() => newer,
-                    compared = self.compare_with_peers(view) => {
+                let is_slice = request.point.slice_bytes > 0;
+                // A newer comparison replaces the one in progress, but a slice never replaces the whole state.
+                let replacement = async {
+                    loop {
+                        let newer = self.state.next_verification().await;
+                        if is_slice || newer.point.slice_bytes == 0 {
+                            return newer;
+                        }
+                    }
+                };
+                request = tokio::select! {
+                    newer = replacement => newer,
+                    compared = self.compare_with_peers(request) => {
                         // An unreadable state stops the node.
                         self.state.stop_node_on_error(compared).ok();
-                        self.state.next_view_to_verify().await
+                        self.state.next_verification().await
                     }
                 };
             }
@@ -114,14 +121,13 @@ impl StateVerifier {
         }
     }
 
-    async fn compare_with_peers(&self, view: StateView) -> Result<(), StoreError> {
+    async fn compare_with_peers(&self, request: VerificationRequest) -> Result<(), StoreError> {
         let me = self.peers.local_id();
-        let index =
-            LogIndex(state::read_last_applied(|key| view.read_metadata_row(key))?.map_or(0, |id| id.index));
-        let membership = state::read_membership(|key| view.read_metadata_row(key))?;
+        let index = request.point.index;
+        let membership = state::read_membership(|key| request.view.read_metadata_row(key))?;
         let members: Vec<NodeId> = membership.nodes().map(|(id, _)| NodeId(*id)).collect();
         // Skip comparisons from before this node joined the cluster. A new node sees them when it applies old
-        // `VerifyState` entries to catch up.
+        // entries to catch up.
         if !members.contains(&me) {
             return Ok(());
         }
@@ -130,16 +136,16 @@ impl StateVerifier {
             voters: membership.voter_ids().map(NodeId).collect(),
             digests: members.iter().map(|node| (*node, None)).collect(),
             finished: false,
+            next: Bytes::new(),
         });
-        let throttled = ThrottledView {
-            view,
-            bytes: Cell::new(0),
-            abandoned: CancellationToken::new(),
-        };
-        let _abandon = throttled.abandoned.clone().drop_guard();
-        let Some(own) =
-            propagate_panic(tokio::task::spawn_blocking(move || digest(&throttled)).await).transpose()?
-        else {
+        tracing::info!(%index, "starting a comparison of the nodes' states");
+        let _cancel = request.cancelled.clone().drop_guard();
+        let computed = tokio::task::spawn_blocking(move || scan::compute_digest(request)).await;
+        let Some((own, next)) = propagate_panic(computed).transpose()?.flatten() else {
+            if let Some(comparison) = self.lock().as_mut() {
+                comparison.finished = true;
+            }
+            tracing::info!(%index, "cancelled the comparison of the nodes' states");
             return Ok(());
         };
         self.record_digest(index, me, own);
@@ -147,6 +153,7 @@ impl StateVerifier {
         join_all(others.map(|node| self.exchange_digests(node, index, own))).await;
         if let Some(comparison) = self.lock().as_mut() {
             comparison.finished = true;
+            comparison.next = next;
             tracing::info!(%index, digest = %own, outcome = ?comparison.outcome(), "finished comparing this node's state with the other nodes' states");
         }
         Ok(())
@@ -235,33 +242,6 @@ impl StateVerifier {
 
     fn lock(&self) -> MutexGuard<'_, Option<StateComparison>> {
         self.latest.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// A view whose scans pause regularly, and end early if their result is no longer needed.
-struct ThrottledView {
-    view: StateView,
-    bytes: Cell<usize>,
-    abandoned: CancellationToken,
-}
-
-impl StoreReader for ThrottledView {
-    fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.view.get(table, key)
-    }
-
-    fn scan(&self, table: Table, range: KeyRange, request: &mut RowVisitor<'_>) -> Result<(), StoreError> {
-        self.view.scan(table, range, &mut |key, value| {
-            self.bytes.set(self.bytes.get() + key.len() + value.len());
-            if self.bytes.get() >= CHUNK_BYTES {
-                if self.abandoned.is_cancelled() {
-                    return Ok(ControlFlow::Break(()));
-                }
-                self.bytes.set(0);
-                std::thread::sleep(PAUSE);
-            }
-            request(key, value)
-        })
     }
 }
 

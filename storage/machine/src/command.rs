@@ -37,6 +37,7 @@ mod raise_format;
 mod record_attempts;
 mod record_certificate_warning;
 mod record_denied;
+mod record_verification;
 mod release_shards;
 mod remove_api_key;
 mod remove_destination;
@@ -59,6 +60,7 @@ mod update_destination;
 mod update_portal;
 mod update_route;
 mod update_tenant;
+mod verify_slice;
 mod verify_state;
 mod weight;
 
@@ -240,4 +242,8 @@ commands! {
     resume_cluster::ResumeCluster,
     /// Makes the nodes compare their states.
     verify_state::VerifyState,
+    /// Makes the nodes compare the next slice of their states.
+    verify_slice::VerifySlice,
+    /// Records that all members agreed in a comparison.
+    record_verification::RecordVerification,
 }

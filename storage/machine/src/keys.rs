@@ -136,6 +136,10 @@ key!(
     Meta, VerificationKey {} tag 81
 );
 key!(
+    /// How far the nodes have compared their states.
+    Meta, VerificationRoundKey {} tag 82
+);
+key!(
     /// A tenant.
     Tenants, TenantKey { partition: Partition, tenant: TenantNo }
 );

@@ -36,11 +36,11 @@ pub mod working_keys;
 use pushrail_model::issuer::Issuer;
 use pushrail_model::time::Timestamp;
 
-use crate::keys::{ClusterKey, IssuerKey, RestoreOriginKey, VerificationKey};
+use crate::keys::{ClusterKey, IssuerKey, RestoreOriginKey, VerificationKey, VerificationRoundKey};
 use crate::store::{StoreError, StoreReader};
 use crate::tables;
 
-pub use crate::tables::cluster::{ClusterRow, RestoreOrigin, VerificationPoint};
+pub use crate::tables::cluster::{ClusterRow, RestoreOrigin, VerificationPoint, VerificationRound};
 
 /// Returns the cluster time, which is zero before the first entry.
 pub fn cluster_time(read: &dyn StoreReader) -> Result<Timestamp, StoreError> {
@@ -66,6 +66,11 @@ pub fn restore_origin(read: &dyn StoreReader) -> Result<Option<RestoreOrigin>, S
 /// Returns the last log entry at which the nodes compared their states.
 pub fn last_state_comparison_point(read: &dyn StoreReader) -> Result<Option<VerificationPoint>, StoreError> {
     tables::get(read, &VerificationKey {})
+}
+
+/// Returns how far the nodes have compared their states, or `None` before the first round.
+pub fn state_comparison_round(read: &dyn StoreReader) -> Result<Option<VerificationRound>, StoreError> {
+    tables::get(read, &VerificationRoundKey {})
 }
 
 /// Returns the cluster's OpenID Connect issuer, which is off if it has never been set.

@@ -11,6 +11,7 @@ use crate::command::Entry;
 use crate::context::ApplyContext;
 use crate::keys::{
     ClusterKey, DestinationKey, MemberKey, RestoreOriginKey, SessionBatchKey, SessionKey, TableKey,
+    VerificationRoundKey,
 };
 use crate::query::{self, ClusterRow, RestoreOrigin};
 use crate::store::{KeyRange, StoreError};
@@ -47,6 +48,8 @@ pub fn restore(
     }
     clear_table::<SessionKey>(txn)?;
     clear_table::<SessionBatchKey>(txn)?;
+    // The new nodes have compared nothing yet, and the age of the backup must not make their first round late.
+    tables::delete(txn, &VerificationRoundKey {});
 
     let entry = Entry {
         index,

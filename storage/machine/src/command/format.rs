@@ -2,7 +2,7 @@
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::event::{EventDetails, NewEvent};
-use pushrail_model::format::{FORMAT_V1, FORMAT_V2, FORMAT_V3, required_for_name};
+use pushrail_model::format::{FORMAT_V1, FORMAT_V2, FORMAT_V3, FORMAT_V4, required_for_name};
 use pushrail_model::ids::DestinationId;
 use pushrail_model::quota::Quota;
 use pushrail_model::replay::ReplayScope;
@@ -20,6 +20,7 @@ impl Command {
         let names: &[&str] = match self {
             Self::InitCluster(command) => return command.format,
             Self::RaiseFormat(command) => return command.format,
+            Self::VerifySlice(_) | Self::RecordVerification(_) => return FORMAT_V4,
             Self::PutEventType(_) | Self::RemoveEventType(_) => return FORMAT_V3,
             Self::UpdatePortal(_) => return FORMAT_V3,
             Self::SetIssuer(_)

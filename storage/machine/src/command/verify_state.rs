@@ -31,6 +31,7 @@ pub(super) fn handle(context: &mut ApplyContext<'_, '_>, _: &VerifyState) -> Res
     let row = VerificationPoint {
         index: context.index,
         at: context.now,
+        slice_bytes: 0,
     };
     tables::put(context.txn, &VerificationKey {}, &row);
     Ok(Response::Done)

@@ -44,6 +44,8 @@ impl Command {
             Self::RecordDenied(command) => command.denied.len(),
             Self::InitCluster(_)
             | Self::VerifyState(_)
+            | Self::VerifySlice(_)
+            | Self::RecordVerification(_)
             | Self::RaiseFormat(_)
             | Self::PutApiKey(_)
             | Self::RemoveApiKey(_)

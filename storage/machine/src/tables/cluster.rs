@@ -1,5 +1,6 @@
 //! The cluster-wide rows, such as the clock, the cluster's identity and the next tenant numbers.
 
+use bytes::Bytes;
 use pushrail_model::ids::{LogIndex, TenantNo};
 use pushrail_model::member::DesiredMember;
 use pushrail_model::shard::Partition;
@@ -8,6 +9,7 @@ use pushrail_model::time::Timestamp;
 use crate::codec::wire::message;
 use crate::keys::{
     ClockKey, ClusterKey, FormatKey, MemberKey, NextTenantKey, RestoreOriginKey, VerificationKey,
+    VerificationRoundKey,
 };
 use crate::store::{StoreError, StoreReader};
 use crate::tables::{RowKey, get};
@@ -40,6 +42,38 @@ pub struct VerificationPoint {
     pub index: LogIndex,
     /// The entry's time.
     pub at: Timestamp,
+    /// The size of the slice that is compared, or 0 for the whole state.
+    pub slice_bytes: u64,
+}
+
+/// The progress of a round: a series of comparisons whose slices together cover the whole state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct VerificationRound {
+    /// When the round started.
+    pub started: Timestamp,
+    /// The last comparison in which all members agreed, or 0 if there was none.
+    pub agreed_index: LogIndex,
+    /// When that agreement was recorded, or the start of the round if there was none.
+    pub agreed_at: Timestamp,
+    /// Where the next slice starts. See [`crate::digest::slice_digest`].
+    pub position: Bytes,
+    /// The bytes of keys and values that this round has covered.
+    pub bytes: u64,
+    /// The bytes that the previous round covered before its last slice.
+    pub previous_bytes: u64,
+}
+
+impl VerificationRound {
+    pub(crate) fn new(now: Timestamp) -> Self {
+        Self {
+            started: now,
+            agreed_index: LogIndex(0),
+            agreed_at: now,
+            position: Bytes::new(),
+            bytes: 0,
+            previous_bytes: 0,
+        }
+    }
 }
 
 /// The cluster time.
@@ -93,7 +127,27 @@ message!(
         data_time
     }
 );
-message!(VerificationPoint = Verification { index, at });
+message!(
+    VerificationPoint = Verification {
+        index,
+        at,
+        slice_bytes
+    }
+);
+message!(
+    VerificationRound = VerificationRound {
+        started,
+        agreed_index,
+        agreed_at,
+        position,
+        bytes,
+        previous_bytes
+    }
+);
+
+impl RowKey for VerificationRoundKey {
+    type Value = VerificationRound;
+}
 
 impl RowKey for RestoreOriginKey {
     type Value = RestoreOrigin;

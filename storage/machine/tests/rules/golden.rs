@@ -18,6 +18,7 @@ mod search_index;
 mod settings;
 mod tenants;
 mod traces;
+mod verification;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -160,6 +161,8 @@ fn command_name(command: &Command) -> &'static str {
         Command::RewrapKeys(_) => "rewrap_keys",
         Command::ResumeCluster(_) => "resume_cluster",
         Command::VerifyState(_) => "verify_state",
+        Command::VerifySlice(_) => "verify_slice",
+        Command::RecordVerification(_) => "record_verification",
     }
 }
 
