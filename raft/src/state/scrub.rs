@@ -1,17 +1,25 @@
 //! Repeatedly reads the entire state in the background, at a limited rate. This detects corruption in rarely read data
 //! while the other nodes still have intact copies. If corruption is found, the node stops.
 
+mod round;
+
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use metrics::{counter, gauge};
 use pushrail_machine::store::StoreError;
-use pushrail_rocks::ScrubCursor;
 
 use crate::config::ScrubPolicy;
-use crate::metrics;
+use crate::metrics::{SCRUB_BYTES_TOTAL, SCRUB_OVERDUE_SECONDS, SCRUB_PROGRESS_RATIO, SCRUB_ROUNDS_TOTAL};
 use crate::state::StateHandle;
+use crate::state::scrub::round::ScrubRound;
+use crate::time::clock::{Clock as _, SystemClock};
 
+/// The file in the database directory that stores the current round. Checkpoints do not include it.
+const ROUND_FILE: &str = "scrub";
+/// How often the position is saved and the size of the state is measured.
+const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of bytes to read in one step.
 const CHUNK_BYTES: u64 = 256 * 1024;
 /// The minimum time between the starts of two scans of the whole state, so that a small state is not read continuously.
@@ -26,14 +34,17 @@ pub(crate) struct StateScrubber {
 impl StateScrubber {
     /// Starts the thread, unless the policy disables the scrub.
     pub(crate) fn start(state: StateHandle, policy: ScrubPolicy) -> std::io::Result<Option<Self>> {
-        let ScrubPolicy::Paced { bytes_per_second } = policy else {
-            return Ok(None);
+        gauge!(SCRUB_OVERDUE_SECONDS).set(0);
+        let fixed_rate = match policy {
+            ScrubPolicy::Never => return Ok(None),
+            ScrubPolicy::Automatic => None,
+            ScrubPolicy::Paced { bytes_per_second } => Some(bytes_per_second.max(1)),
         };
         let (stop, stopped) = channel();
         let thread = std::thread::Builder::new()
             .name("scrub".to_owned())
             .spawn(move || {
-                let work = || run_scrub_loop(&state, bytes_per_second.max(1), &stopped);
+                let work = || run_scrub_loop(&state, fixed_rate, &stopped);
                 state.run_supervised("checking the state", work);
             })?;
         Ok(Some(Self {
@@ -53,90 +64,69 @@ impl Drop for StateScrubber {
     }
 }
 
-/// The progress of one scan of the whole state.
-struct ScrubRound {
-    generation: u64,
-    cursor: ScrubCursor,
-    started_at: Instant,
-    bytes: u64,
+fn run_scrub_loop(state: &StateHandle, fixed_rate: Option<u64>, stopped: &Receiver<()>) {
+    let mut wait = |time| stopped.recv_timeout(time) == Err(RecvTimeoutError::Timeout);
+    while let Ok(pause) = state.stop_node_on_error(run_round(state, fixed_rate, &mut wait))
+        && wait(pause)
+    {}
 }
 
-impl ScrubRound {
-    fn begin(state: &StateHandle) -> Self {
-        Self {
-            generation: state.current_generation().number,
-            cursor: ScrubCursor::default(),
-            started_at: Instant::now(),
-            bytes: 0,
-        }
-    }
-}
-
-fn run_scrub_loop(state: &StateHandle, bytes_per_second: u64, stopped: &Receiver<()>) {
-    let chunk_bytes = CHUNK_BYTES.min(bytes_per_second);
-    let mut round = ScrubRound::begin(state);
-    // The number of bytes that a full scan reads. It is known only after the first scan. The file sizes do not tell it,
-    // because the files are compressed.
-    let mut expected = None;
-    loop {
-        // No view is kept between steps, because it would prevent old files from being deleted during the wait.
-        let step = match scrub_next_chunk(state, &mut round, chunk_bytes) {
-            Ok(step) => step,
-            // Report the error, which stops the process.
-            Err(error) => return drop(state.stop_node_on_error::<()>(Err(error))),
-        };
-        ::metrics::counter!(metrics::SCRUB_BYTES_TOTAL).increment(step.bytes);
-        let wait = if step.has_more {
-            Duration::from_secs_f64(step.bytes as f64 / bytes_per_second as f64)
-        } else {
-            ::metrics::counter!(metrics::SCRUB_ROUNDS_TOTAL).increment(1);
-            expected = Some(round.bytes);
-            let remaining = ROUND_INTERVAL_MIN.saturating_sub(round.started_at.elapsed());
-            round = ScrubRound::begin(state);
-            remaining
-        };
-        record_progress_metric(state, &round, expected);
-        match stopped.recv_timeout(wait) {
-            Err(RecvTimeoutError::Timeout) => {}
-            Ok(()) | Err(RecvTimeoutError::Disconnected) => return,
-        }
-        if round.bytes == 0 {
-            round.started_at = Instant::now();
-        }
-    }
-}
-
-struct ScrubChunkResult {
-    bytes: u64,
-    has_more: bool,
-}
-
-fn scrub_next_chunk(
+/// Continues the saved round or starts a new one, and returns the pause before the next round. `wait` sleeps between
+/// chunks, and returns false to interrupt the round.
+fn run_round(
     state: &StateHandle,
-    round: &mut ScrubRound,
-    chunk_bytes: u64,
-) -> Result<ScrubChunkResult, StoreError> {
-    let current = state.current_generation();
-    if current.number != round.generation {
-        *round = ScrubRound::begin(state);
+    fixed_rate: Option<u64>,
+    wait: &mut impl FnMut(Duration) -> bool,
+) -> Result<Duration, StoreError> {
+    let generation = state.current_generation().number;
+    let path = super::database_dir(&state.shared.dir, generation).join(ROUND_FILE);
+    let mut round = ScrubRound::load(&path, SystemClock.wall());
+    // Files can be damaged while the node is stopped, so a full round follows a resumed one without a pause.
+    let next_round = (round.bytes == 0).then(|| Instant::now() + ROUND_INTERVAL_MIN);
+    let mut file_bytes = measure_files(state)?;
+    let mut saved_at = Instant::now();
+    loop {
+        gauge!(SCRUB_OVERDUE_SECONDS).set(round.overdue(SystemClock.wall()));
+        gauge!(SCRUB_PROGRESS_RATIO).set(round.bytes as f64 / round.expected_bytes(file_bytes) as f64);
+        let rate = fixed_rate.unwrap_or_else(|| round.automatic_rate(file_bytes));
+        let started_at = Instant::now();
+        // The database is not held between chunks, because a snapshot may replace it.
+        let read = match state.current_generation() {
+            current if current.number == generation => {
+                current.store.scrub(&round.cursor, CHUNK_BYTES.min(rate))?
+            }
+            _ => return Ok(Duration::ZERO),
+        };
+        counter!(SCRUB_BYTES_TOTAL).increment(read.bytes);
+        round.bytes += read.bytes;
+        let Some(next) = read.next else { break };
+        round.cursor = next;
+        let pause = Duration::from_secs_f64(read.bytes as f64 / rate as f64);
+        if !wait(pause.saturating_sub(started_at.elapsed())) {
+            round.save(&path);
+            return Ok(Duration::ZERO);
+        }
+        if saved_at.elapsed() >= SAVE_INTERVAL {
+            round.save(&path);
+            saved_at = Instant::now();
+            file_bytes = measure_files(state)?;
+        }
     }
-    let read = current.store.scrub(&round.cursor, chunk_bytes)?;
-    round.bytes += read.bytes;
-    let has_more = read.next.is_some();
-    round.cursor = read.next.unwrap_or_default();
-    Ok(ScrubChunkResult {
-        bytes: read.bytes,
-        has_more,
+    // A small state is read before anything is saved, so an idle node writes nothing.
+    let is_reset = !path.exists() || round.successor().save(&path);
+    gauge!(SCRUB_OVERDUE_SECONDS).set(0);
+    counter!(SCRUB_ROUNDS_TOTAL).increment(1);
+    gauge!(SCRUB_PROGRESS_RATIO).set(0);
+    Ok(match next_round {
+        Some(at) => at.saturating_duration_since(Instant::now()),
+        None if is_reset => Duration::ZERO,
+        None => ROUND_INTERVAL_MIN,
     })
 }
 
-fn record_progress_metric(state: &StateHandle, round: &ScrubRound, expected: Option<u64>) {
-    let files = || {
-        let found = state.poll_store_metrics().ok()?;
-        Some(found.table_bytes + found.blob_bytes)
-    };
-    let all = expected.or_else(files).unwrap_or(0).max(round.bytes).max(1);
-    ::metrics::gauge!(metrics::SCRUB_PROGRESS_RATIO).set(round.bytes as f64 / all as f64);
+fn measure_files(state: &StateHandle) -> Result<u64, StoreError> {
+    let properties = state.poll_store_metrics()?;
+    Ok(properties.table_bytes + properties.blob_bytes)
 }
 
 #[cfg(test)]
@@ -200,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn scrub_reads_all_data_and_stops_on_request() {
+    fn interrupted_scrub_continues_from_saved_position() {
         let dir = tempfile::tempdir().unwrap();
         let state = open_state(dir.path(), OpenMode::Create);
         let rows = Table::ALL.map(|table| WriteOp::Put {
@@ -213,15 +203,17 @@ mod tests {
             .store
             .commit(&WriteSet(rows.to_vec()), &[])
             .unwrap();
-        let mut round = ScrubRound::begin(&state);
+        let path = dir.path().join("db-1").join(ROUND_FILE);
 
-        let mut chunks = 1;
-        while scrub_next_chunk(&state, &mut round, 5000).unwrap().has_more {
-            chunks += 1;
-        }
+        // Each run is interrupted after its first chunk.
+        let runs = (0..1000).position(|_| {
+            run_round(&state, Some(5000), &mut |_| false).unwrap();
+            ScrubRound::load(&path, SystemClock.wall()).previous_bytes > 0
+        });
 
-        assert!(round.bytes >= 3000 * Table::ALL.len() as u64);
-        assert!(chunks >= Table::ALL.len() / 2, "{chunks}");
+        assert!(runs.unwrap() >= Table::ALL.len() / 2, "{runs:?}");
+        let bytes = ScrubRound::load(&path, SystemClock.wall()).previous_bytes;
+        assert_eq!(bytes / 3000, Table::ALL.len() as u64);
         drop(StateScrubber::start(state, ScrubPolicy::default()).unwrap());
     }
 }

@@ -202,6 +202,14 @@ pub fn size_in_range(min: usize, max: usize) -> ValueRule<usize> {
     })
 }
 
+/// A value of `rule`, or `auto`, which is parsed as `None`.
+pub fn or_auto<T: 'static>(rule: ValueRule<T>) -> ValueRule<Option<T>> {
+    new_rule(format!("{}, or auto", rule.allowed), move |text| match text {
+        "auto" => Some(None),
+        text => (rule.parse)(text).map(Some),
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
