@@ -32,9 +32,13 @@ mod mixed_versions {
                 assert_contains(&error, expected);
             }
             // The old nodes report no health, which must not hold up the upgrade.
-            terminal
+            let report = terminal
                 .wait_for_output("pushrail doctor --before-stopping 1 && echo passed", "passed")
                 .await;
+            assert_contains(&report, "could not check the disk and the network of node 2");
+            for text in [report, terminal.run_ok("pushrail cluster status 2>&1 >/dev/null")] {
+                assert_eq!(text.contains("view is partial"), node == 1, "{text}");
+            }
         }
     }
 }

@@ -14,6 +14,7 @@ use serde_json::json;
 use crate::cluster::fetch::{fetch_status, is_uninitialized};
 use crate::doctor::health;
 use crate::doctor::report::DoctorReport;
+use crate::doctor::unreported::{ASK_UPGRADED_NODE, describe_partial_view};
 use crate::error::CliError;
 use crate::resource::{StateFreshness, token_log_index};
 use crate::session::{CommandOutput, ErrorContext as _, Session};
@@ -120,6 +121,9 @@ pub async fn run(session: &mut Session, command: ClusterCommand) -> Result<(), C
                     .map(|member| member.node_id().to_string())
                     .collect(),
             })?;
+            if let Some(problem) = describe_partial_view(&status) {
+                session.warn(&format!("{problem}; {ASK_UPGRADED_NODE}"));
+            }
             session.print_state_freshness(&StateFreshness::new(&status.applied, status.age));
             Ok(())
         }

@@ -5,6 +5,7 @@ mod cluster;
 pub(crate) mod health;
 pub mod report;
 mod survey;
+pub(crate) mod unreported;
 
 pub use crate::doctor::cluster::{diagnose, diagnose_before_stopping};
 use crate::doctor::report::DoctorReport;

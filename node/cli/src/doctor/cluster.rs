@@ -12,7 +12,7 @@ use pushrail_api::v1::{
 use crate::cluster::fetch::is_uninitialized;
 use crate::doctor::report::DoctorReport;
 use crate::doctor::survey::survey;
-use crate::doctor::{certificates, health};
+use crate::doctor::{certificates, health, unreported};
 use crate::error::CliError;
 use crate::format::format_disk_bytes;
 use crate::times;
@@ -47,6 +47,7 @@ pub async fn diagnose(client: &Client) -> Result<DoctorReport, CliError> {
     report.add_fact("format", status.format);
     check_cluster(&mut report, &status);
     health::check(&mut report, &status.members);
+    unreported::check(&mut report, &status, None);
     let own_reports = check_each_server(&mut report, &responses, &status.cluster);
     for entry in &status.members {
         check_member(&mut report, entry, &status.members);
@@ -80,6 +81,8 @@ pub async fn diagnose_before_stopping(client: &Client, node: u64) -> Result<Doct
     let mut report = DoctorReport::default();
     report.add_fact("before_stopping", node);
     health::check_before_stopping(&mut report, &status.members, node);
+    unreported::check(&mut report, &status, Some(node));
+    unreported::check_progress(&mut report, client, &status, node).await?;
     check_member_count(&mut report, &status);
     Ok(report)
 }
@@ -234,13 +237,19 @@ fn check_member(report: &mut DoctorReport, member: &Member, members: &[Member]) 
         .map_or(is_probed && !member.is_running(members), |live| !live);
     let is_explained = health::explains_absence(member, members);
     if is_silent && !is_explained && member.copying.is_none() {
-        return report.add_error(
-            format!("node {node} is not responding"),
+        let remedy = if unreported::is_partial_view(members) {
+            format!(
+                "start it if it has stopped. It may also be running with a fault that this partial view omits, so \
+                 read its /readyz or {}",
+                unreported::ASK_UPGRADED_NODE
+            )
+        } else {
             format!(
                 "start it; if that fails, read its log and run `pushrail doctor --data-dir DIR` on its machine. If the \
                  machine is lost, run `pushrail cluster replace {node}`"
-            ),
-        );
+            )
+        };
+        return report.add_error(format!("node {node} is not responding"), remedy);
     }
     let should_work = member.live == Some(true) && !is_explained;
     if member.copying.is_some() || member.joining || member.removing {
@@ -312,6 +321,29 @@ fn check_state_verification(report: &mut DoctorReport, latest: &GetVerificationR
             ),
             "start all nodes, and run `pushrail cluster verify`. If there is still no majority with the same \
              data, take a backup from each node, and restore the backup of the node whose data you trust",
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn partial_view_does_not_advise_replacement() {
+        let members = [Member {
+            live: Some(false),
+            ..Member::default()
+        }];
+        let mut report = DoctorReport::default();
+
+        check_member(&mut report, &members[0], &members);
+
+        let text = report.to_output().text;
+        assert_eq!(report.error_count(), 1);
+        assert!(
+            text.contains("ask an upgraded node") && !text.contains("replace"),
+            "{text}"
         );
     }
 }

@@ -21,7 +21,7 @@ const DISK_HUNG: Duration = Duration::from_secs(4);
 
 const CHECK_DISK: &str = "check the disk of the node's data directory for errors, throttling and other load; see \
     \"A node is half-broken\" in the runbook";
-const CHECK_LOAD: &str = "check the node's CPU, its disk and its connection to the leader; see \"A node is \
+pub(super) const CHECK_LOAD: &str = "check the node's CPU, its disk and its connection to the leader; see \"A node is \
     half-broken\" in the runbook";
 const CHECK_OUTBOUND: &str = "check DNS, routes, the firewall and the outbound proxy on the node's machine; see \"A \
     node is half-broken\" in the runbook";
@@ -41,6 +41,12 @@ pub(crate) fn check(report: &mut DoctorReport, members: &[Member]) {
             }
         }
     }
+    if members.iter().any(delivers_without_network) {
+        report.add_warning(
+            "automatic disabling of destinations is paused while a node with a failing outbound network keeps its work",
+            "fix the outbound network; automatic disabling then resumes by itself",
+        );
+    }
     check_links(report, &broken_links(members));
     check_delays(report, members);
 }
@@ -51,11 +57,10 @@ pub(super) fn check_before_stopping(report: &mut DoctorReport, members: &[Member
         .iter()
         .filter(|member| member.node_id() != node && !member.joining && !member.removing);
     let others: Vec<Member> = others.cloned().collect();
-    let lacks_outbound = |member: &Member| member.fault() == Some(NodeFault::OutboundNetwork);
     for member in &others {
         match describe_fault(member) {
             // Fixing the outbound network of all nodes can require a restart of each.
-            Some((problem, remedy)) if lacks_outbound(member) && member.withdrawn().is_none() => {
+            Some((problem, remedy)) if delivers_without_network(member) => {
                 report.add_warning(problem, remedy);
             }
             Some((problem, remedy)) => report.add_error(problem, remedy),
@@ -90,6 +95,10 @@ pub(super) fn explains_absence(member: &Member, members: &[Member]) -> bool {
         || broken_links(members)
             .iter()
             .any(|&(from, to)| from == node || to == node)
+}
+
+fn delivers_without_network(member: &Member) -> bool {
+    member.fault() == Some(NodeFault::OutboundNetwork) && member.withdrawn().is_none()
 }
 
 /// Returns the problem and the remedy of a member that has a fault, or has not yet returned after one.

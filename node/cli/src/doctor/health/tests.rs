@@ -166,7 +166,12 @@ fn only_ends_of_broken_link_may_stop() {
 fn shared_outbound_failure_allows_restarts() {
     let members = members(|_, health| health.set_fault(NodeFault::OutboundNetwork));
 
-    assert_diagnosis(&members, 3, &["failing outbound network"; 3]);
+    let fault = "failing outbound network";
+    assert_diagnosis(
+        &members,
+        3,
+        &[fault, fault, fault, "disabling of destinations is paused"],
+    );
     assert_eq!(safe_to_stop(&members), [1, 2, 3]);
 }
 
