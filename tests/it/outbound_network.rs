@@ -42,6 +42,16 @@ async fn node_without_dns_hands_over_and_returns() {
             .ok_or(format!("{health:?}"))
     })
     .await;
+    eventually("a test names the node's own fault", WAIT_TIMEOUT, || async {
+        let request = v1::TestDestinationRequest {
+            tenant: affected.tenant.clone(),
+            destination: affected.destination.clone(),
+            ..v1::TestDestinationRequest::default()
+        };
+        let test = format!("{:?}", env.cluster.api(2).destinations().test(request).await);
+        test.contains("own network is failing").then_some(()).ok_or(test)
+    })
+    .await;
 
     set_fault(&env, 2, None);
     wait_for_log(&mut env.cluster, 2, "this node can connect to destinations again").await;

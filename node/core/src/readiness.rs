@@ -9,6 +9,7 @@ use pushrail_model::ids::NodeId;
 use pushrail_raft::lease::LeaseView;
 use pushrail_raft::replica::Replica;
 use pushrail_raft::status::ReplicaStatus;
+use pushrail_raft::status::health::Fault;
 
 /// A node counts as caught up if it is at most this many log entries behind. About this many entries are in flight at
 /// full load.
@@ -79,21 +80,33 @@ impl NodeReadiness {
     /// the new leader.
     pub(crate) fn no_quorum_reason(&self) -> Option<String> {
         let stopping = self.stopping.load(Ordering::Acquire);
-        no_quorum_reason(stopping, &self.replica.status(), &self.replica.lease())
+        no_quorum_reason(
+            stopping,
+            &self.replica.status(),
+            &self.replica.lease(),
+            self.fault(),
+        )
+    }
+
+    fn fault(&self) -> Option<Fault> {
+        self.replica.cluster_health().local.fault
     }
 
     /// Returns why the node is not ready, for example because there is no leader.
     pub(crate) fn not_ready_reason(&self) -> Option<String> {
         let status = self.replica.status();
         let stopping = self.stopping.load(Ordering::Acquire);
-        let no_quorum = || no_quorum_reason(stopping, &status, &self.replica.lease());
+        let no_quorum = || no_quorum_reason(stopping, &status, &self.replica.lease(), self.fault());
         let reason = unavailable_reason(stopping, &status).or_else(|| self.withdrawn_reason());
         reason
             .or_else(no_quorum)
             .or_else(|| self.drained_reason())
             .or_else(|| {
                 let is_leaderless = status.leader.is_none();
-                is_leaderless.then(|| "there is no leader; an election is in progress".to_owned())
+                is_leaderless.then(|| {
+                    let reason = "there is no leader; an election is in progress";
+                    explain_with_fault(reason, self.fault()).unwrap_or_else(|| reason.to_owned())
+                })
             })
     }
 }
@@ -107,7 +120,12 @@ fn unavailable_reason(stopping: bool, status: &ReplicaStatus) -> Option<String> 
     stopping.then(|| "the node is stopping".to_owned())
 }
 
-fn no_quorum_reason(stopping: bool, status: &ReplicaStatus, lease: &LeaseView) -> Option<String> {
+fn no_quorum_reason(
+    stopping: bool,
+    status: &ReplicaStatus,
+    lease: &LeaseView,
+    fault: Option<Fault>,
+) -> Option<String> {
     if let Some(reason) = unavailable_reason(stopping, status) {
         return Some(reason);
     }
@@ -124,7 +142,8 @@ fn no_quorum_reason(stopping: bool, status: &ReplicaStatus, lease: &LeaseView) -
     }
     let lag = status.committed.0.saturating_sub(status.applied.0);
     if lag > CAUGHT_UP_ENTRIES {
-        return Some(format!("the node is {lag} log entries behind and is catching up"));
+        let reason = format!("the node is {lag} log entries behind and is catching up");
+        return explain_with_fault(&reason, fault).or(Some(reason));
     }
     // A held lease shows that the node is ready: only a leader with a majority grants a lease, and the lease is valid
     // only once this node has caught up.
@@ -138,7 +157,32 @@ fn no_quorum_reason(stopping: bool, status: &ReplicaStatus, lease: &LeaseView) -
         }
         Some(leader) => format!("the last known leader, node {leader}, has not granted this node a lease"),
     };
+    explain_with_fault(&reason, fault).or_else(|| {
+        Some(format!(
+            "{reason}; if this persists, run `pushrail doctor`. If no node is ready, {NO_MAJORITY}"
+        ))
+    })
+}
+
+/// Adds the node's own fault to `reason`. Returns `None` if it has no fault that can keep it from being ready.
+fn explain_with_fault(reason: &str, fault: Option<Fault>) -> Option<String> {
+    let fault = fault.filter(|fault| fault.delays_state())?;
     Some(format!(
-        "{reason}; if this persists, run `pushrail doctor`. If no node is ready, {NO_MAJORITY}"
+        "{reason}; this node has the fault `{}` because {}; see \"A node is half-broken\" in the runbook",
+        fault.name(),
+        fault.description()
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_only_faults_that_affect_readiness() {
+        let explain = |fault| explain_with_fault("there is no leader", Some(fault));
+
+        assert!(explain(Fault::SyncStalled).unwrap().contains("`sync_stalled`"));
+        assert_eq!(explain(Fault::OutboundNetwork), None);
+    }
 }

@@ -2,11 +2,12 @@
 
 use pushrail_adapters::http::preview::RequestPreview;
 use pushrail_api::v1::{
-    TestDestinationRequest, TestDestinationResponse, TestDraftRequest, TestDraftResponse, TestHeader,
+    Cause, TestDestinationRequest, TestDestinationResponse, TestDraftRequest, TestDraftResponse, TestHeader,
     TestRequest,
 };
-use pushrail_model::ids::NodeId;
+use pushrail_raft::replica::Replica;
 use pushrail_raft::state::view::Freshness;
+use pushrail_raft::status::health::OutboundStatus;
 use tonic::Request;
 
 use crate::convert;
@@ -48,7 +49,7 @@ pub(super) async fn send_test_event(
             sender,
         )
         .await?;
-    Ok(result_to_proto(operations.replica().node_id(), result))
+    Ok(result_to_proto(operations.replica(), result))
 }
 
 /// Sends the test event to a destination that has not been saved.
@@ -60,7 +61,7 @@ pub(super) async fn send_test_event_to_draft(
     let request = request.into_inner();
     let result = operations.test_unsaved_destination(request, sender).await?;
     Ok(TestDraftResponse {
-        result: Some(result_to_proto(operations.replica().node_id(), result)),
+        result: Some(result_to_proto(operations.replica(), result)),
     })
 }
 
@@ -68,7 +69,7 @@ fn test_sender_from_request<T>(request: &Request<T>) -> TestInitiator {
     request.extensions().get().copied().unwrap_or_default()
 }
 
-fn result_to_proto(node: NodeId, result: DestinationTestResult) -> TestDestinationResponse {
+fn result_to_proto(replica: &Replica, result: DestinationTestResult) -> TestDestinationResponse {
     let response = convert::answer(&result.reply.observed, result.reply.protocol_and_headers());
     let observed = result.reply.observed;
     let mut detail = observed.detail;
@@ -78,8 +79,8 @@ fn result_to_proto(node: NodeId, result: DestinationTestResult) -> TestDestinati
         detail = format!("{detail}: {}", String::from_utf8_lossy(&observed.excerpt));
         detail.truncate(detail.floor_char_boundary(pushrail_model::limits::DETAIL_BYTES_MAX));
     }
-    TestDestinationResponse {
-        node: node.0,
+    let mut test = TestDestinationResponse {
+        node: replica.node_id().0,
         event: result.event_id,
         request: result.request.map(request_to_proto),
         answer: response,
@@ -89,6 +90,23 @@ fn result_to_proto(node: NodeId, result: DestinationTestResult) -> TestDestinati
         retry_after: observed.retry_after.and_then(convert::span),
         remote: observed.remote,
         applied: result.token.to_string(),
+    };
+    if replica.cluster_health().local.outbound == OutboundStatus::Failing {
+        mention_outbound_fault(&mut test);
+    }
+    test
+}
+
+/// Explains a failure that this node's own network may have caused. Customers also read this text, in the portal.
+fn mention_outbound_fault(test: &mut TestDestinationResponse) {
+    if test.answer.is_none()
+        && let Some(failure) = &mut test.failure
+        && matches!(failure.cause(), Cause::Network | Cause::Timeout)
+    {
+        failure.why = format!(
+            "the sending server's own network is failing, so the destination may not be at fault: {}",
+            failure.why
+        );
     }
 }
 
