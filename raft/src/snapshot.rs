@@ -5,18 +5,23 @@
 //! links. A checkpoint's metadata (last applied entry and membership) is read from the checkpoint, never from the live
 //! state.
 
+pub(crate) mod rewritten;
 pub(crate) mod transfer;
 
 use std::fs::{self, File};
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use openraft::RaftSnapshotBuilder;
 use openraft::alias::{SnapshotMetaOf, SnapshotOf};
+use pushrail_machine::erasure::ErasureKind;
 use pushrail_machine::store::StoreError;
-use pushrail_rocks::Checkpoint;
+use pushrail_model::ids::NodeId;
+use pushrail_rocks::{Checkpoint, RocksStore};
+use tokio::sync::watch;
 
 use crate::error::io_error;
 use crate::state::{self, StateHandle};
@@ -31,6 +36,8 @@ pub(crate) type Snapshot = SnapshotOf<TypeConfig, SnapshotFiles>;
 const DOWNLOADING_DIR: &str = "arriving";
 /// The directory of a complete download, until it is installed.
 const DOWNLOADED_DIR: &str = "arrived";
+/// The file in a download's directory that contains the ID of the sending node.
+const SENDER_FILE: &str = "sender";
 /// The prefix of a checkpoint's directory name, which is followed by its number.
 const CHECKPOINT_PREFIX: &str = "sending-";
 
@@ -55,6 +62,10 @@ struct SnapshotStoreInner {
     /// The metadata of the newest state that is known to be flushed.
     newest: Mutex<Option<SnapshotMeta>>,
     checkpoint_count: AtomicU64,
+    /// The checkpoints with a lower number contain erased data, and must no longer be used.
+    revoked_before: watch::Sender<u64>,
+    /// A random number that distinguishes the databases of this process from all others.
+    database_id_base: u64,
 }
 
 impl SnapshotStore {
@@ -74,6 +85,8 @@ impl SnapshotStore {
                 state,
                 newest: Mutex::default(),
                 checkpoint_count: AtomicU64::new(0),
+                revoked_before: watch::Sender::new(0),
+                database_id_base: rand::random(),
             }),
         };
         let downloaded_dir = snapshots.downloaded_dir();
@@ -118,15 +131,29 @@ impl SnapshotStore {
 
     /// Creates an immutable checkpoint of the current state.
     pub(crate) fn create_checkpoint(&self) -> Result<CheckpointDir, StoreError> {
+        self.create_checkpoint_of(&self.shared.state.current_generation().store)
+    }
+
+    /// Creates a checkpoint for another node. Also returns an ID of the database: immutable files with the same name
+    /// have the same content in all checkpoints with that ID.
+    fn create_checkpoint_to_send(&self) -> Result<(CheckpointDir, u64), StoreError> {
+        let current = self.shared.state.current_generation();
+        // Order: read the records first, so that they do not cover a rewrite that the checkpoint lacks.
+        let records = ErasureKind::ALL.map(|kind| (kind, rewritten::load(&current.store.path(), kind)));
+        let files = self.create_checkpoint_of(&current.store)?;
+        for (kind, index) in records.into_iter().filter(|(_, index)| *index > 0) {
+            rewritten::save(&files.path, kind, index)
+                .map_err(|error| io_error(format!("write to {}", files.path.display()), error))?;
+        }
+        Ok((files, self.shared.database_id_base.wrapping_add(current.number)))
+    }
+
+    fn create_checkpoint_of(&self, store: &RocksStore) -> Result<CheckpointDir, StoreError> {
         let number = self.shared.checkpoint_count.fetch_add(1, Ordering::Relaxed);
         let files = CheckpointDir {
             path: self.shared.dir.join(format!("{CHECKPOINT_PREFIX}{number}")),
         };
-        self.shared
-            .state
-            .current_generation()
-            .store
-            .checkpoint(&files.path)?;
+        store.checkpoint(&files.path)?;
         Ok(files)
     }
 
@@ -149,6 +176,81 @@ impl SnapshotStore {
             }
         }
         Ok(found)
+    }
+
+    /// Deletes the finished checkpoints whose number is below `checkpoint_count`. Their backups fail, and their
+    /// transfers continue with a new checkpoint.
+    pub(crate) fn revoke_checkpoints_before(&self, checkpoint_count: u64) -> io::Result<()> {
+        // Order: notify the transfers first, so that they do not mistake a missing file for a damaged disk.
+        self.shared
+            .revoked_before
+            .send_modify(|before| *before = checkpoint_count.max(*before));
+        // RocksDB gives a checkpoint's directory an extension until it is complete.
+        for dir in self
+            .checkpoint_dirs_before(checkpoint_count)?
+            .iter()
+            .filter(|dir| dir.extension().is_none())
+        {
+            tracing::warn!(path = %dir.display(), "interrupting a backup or a snapshot transfer, because its files contain erased data");
+            remove_dir_if_exists(dir)?;
+        }
+        Ok(())
+    }
+
+    /// Waits until the checkpoint with this number is revoked.
+    async fn wait_until_revoked(&self, number: u64) {
+        self.shared
+            .revoked_before
+            .subscribe()
+            .wait_for(|before| number < *before)
+            .await
+            .ok();
+    }
+
+    /// Returns the node from which the partial download came, if there is one.
+    pub(crate) fn partial_download_sender(&self) -> Option<NodeId> {
+        let id = fs::read_to_string(self.downloading_dir().join(SENDER_FILE)).ok()?;
+        id.parse().ok().map(NodeId)
+    }
+
+    /// Returns the size of the partial download.
+    fn partial_download_bytes(&self) -> u64 {
+        let files = fs::read_dir(self.downloading_dir())
+            .into_iter()
+            .flatten()
+            .flatten();
+        files
+            .flat_map(|file| file.metadata())
+            .map(|file| file.len())
+            .sum()
+    }
+
+    /// Records the sender of a download that begins or resumes.
+    fn begin_download(&self, sender: NodeId) -> Result<(), StoreError> {
+        let dir = self.downloading_dir();
+        fs::create_dir_all(&dir)
+            .and_then(|()| fs::write(dir.join(SENDER_FILE), sender.0.to_string()))
+            .map_err(|error| io_error(format!("write to {}", dir.display()), error))
+    }
+
+    /// Turns a complete download that was not installed into a partial one, so that the next transfer can reuse it.
+    /// Returns whether there was such a download.
+    fn reopen_download(&self) -> Result<bool, StoreError> {
+        let dir = self.downloading_dir();
+        let reopen = || {
+            if !self.downloaded_dir().try_exists()? {
+                return Ok(false);
+            }
+            fs::rename(self.downloaded_dir(), &dir)?;
+            sync_dir(&self.shared.dir)?;
+            remove_shared_files(&dir).map(|()| true)
+        };
+        reopen().map_err(|error| io_error("keep a snapshot for the next transfer".into(), error))
+    }
+
+    /// Returns the directory of the current database.
+    fn state_dir(&self) -> PathBuf {
+        self.shared.state.current_generation().store.path()
     }
 
     /// Returns the directory into which a snapshot is downloaded.
@@ -227,7 +329,7 @@ impl SnapshotStore {
     }
 
     /// Removes a complete download that has been installed or is older than the state.
-    pub(crate) fn remove_finished_download(&self) -> Result<(), StoreError> {
+    fn remove_finished_download(&self) -> Result<(), StoreError> {
         let downloaded_dir = self.downloaded_dir();
         remove_dir_if_exists(&downloaded_dir)
             .map_err(|error| io_error(format!("remove {}", downloaded_dir.display()), error))
@@ -327,21 +429,27 @@ fn remove_dir_if_exists(dir: &Path) -> io::Result<()> {
     }
 }
 
+/// Removes the hard links to the state's files from a download, so that a later transfer cannot write through them.
+fn remove_shared_files(dir: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(dir)? {
+        let entry = entry?;
+        if entry.metadata()?.nlink() > 1 {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}
+
 /// Copies a checkpoint. Its large files are immutable, so they are hard-linked if possible.
 fn copy_checkpoint(from: &Path, to: &Path) -> Result<(), StoreError> {
     let copy = || {
         fs::create_dir(to)?;
         for entry in fs::read_dir(from)? {
             let source = entry?.path();
-            let Some(file) = source.file_name() else {
+            let Some(file) = source.file_name().filter(|name| *name != SENDER_FILE) else {
                 continue;
             };
-            let target = to.join(file);
-            if is_immutable(&source) && fs::hard_link(&source, &target).is_ok() {
-                continue;
-            }
-            fs::copy(&source, &target)?;
-            File::open(&target)?.sync_all()?;
+            link_or_copy(&source, &to.join(file))?;
         }
         sync_dir(to)?;
         to.parent().map_or(Ok(()), sync_dir)
@@ -352,6 +460,18 @@ fn copy_checkpoint(from: &Path, to: &Path) -> Result<(), StoreError> {
             error,
         )
     })
+}
+
+/// Hard-links an immutable file if possible, and otherwise copies and syncs the file.
+fn link_or_copy(source: &Path, target: &Path) -> io::Result<()> {
+    if is_immutable(source) && fs::hard_link(source, target).is_ok() {
+        return Ok(());
+    }
+    // Never open an existing target, which could be a link to the source.
+    let mut source = File::open(source)?;
+    let mut target = File::create_new(target)?;
+    io::copy(&mut source, &mut target)?;
+    target.sync_all()
 }
 
 /// Whether RocksDB never changes this file, so that two databases can share it.

@@ -11,11 +11,17 @@ use harness::http::get;
 use harness::load::{LoadGenerator, LoadPlan};
 use harness::response_script::ResponseScript;
 use pushrail_api::v1;
+use pushrail_api::v1::maintenance_client::MaintenanceClient;
+use tonic::Code;
 
+use crate::private::OLD_KEY;
 use crate::replicas::assert_replicas_identical;
-use crate::test_env::{TestEnv, WAIT_TIMEOUT};
+use crate::snapshots::{SLOW, publish_large_events, wait_for_snapshot_bytes};
+use crate::terminal::CliTerminal;
+use crate::test_env::{TestEnv, WAIT_TIMEOUT, wait_for_log, wait_for_nonzero_metric};
 
 const QUICK: &str = "raft.erase_within=2s";
+const RECIPIENT: &str = "age1ejvh2sgun7844d4lsxtm9htcqlwmpank5g2fvhv8adlvsg7xm9wswflkkn";
 const PASS_DONE: &str = "erased data was removed from the disk";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -33,6 +39,8 @@ async fn erasure_reaches_all_disks_even_after_downtime() {
     }
     cluster.restart(away);
     wait_until_erased(&mut cluster, away, &erased).await;
+    // The node received files that were already rewritten.
+    wait_for_metric(&mut cluster, away, "pushrail_erasure_rewritten_bytes_total 0").await;
     let before = count_erasure_passes(&mut cluster);
     cluster.kill_all();
     start_all(&mut cluster).await;
@@ -96,7 +104,9 @@ async fn erases_data_received_in_snapshot() {
 
     wait_for_metric(&mut cluster, away, "pushrail_snapshots_installed_total 1").await;
     wait_until_erased(&mut cluster, away, &erased).await;
-    assert!(!files_containing_payload(&cluster.node(leader).data_dir().join("state"), &erased[1]).is_empty());
+    // The receiver did the work itself, because the sender's pass is not due yet.
+    wait_for_nonzero_metric(&mut cluster, away, "pushrail_erasure_rewritten_bytes_total").await;
+    wait_for_metric(&mut cluster, leader, "pushrail_erasure_pending 1").await;
     cluster.wait_until_ready().await;
     assert_readable(&cluster.api(away), &kept).await;
     cluster.assert_no_crashes();
@@ -141,6 +151,109 @@ async fn erasure_under_load_and_crashes_loses_no_events() {
         .assert_clean();
     env.cluster.assert_no_crashes();
     assert_replicas_identical(&mut env.cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn erasure_waits_for_node_and_backup_until_time_runs_out() {
+    const OVERDUE: &str = r#"pushrail_erasure_overdue_seconds{kind="payloads"}"#;
+    let options = ClusterOptions::three_nodes().with_setting(&format!("credentials.keys={OLD_KEY}"));
+    let mut env = TestEnv::start(options.with_fake_clocks()).await;
+    env.api().create_tenant("acme").await.unwrap();
+    env.create_webhook("globex", "orders", ResponseScript::default())
+        .await;
+    CliTerminal::new(&mut env).run_ok(&format!("pushrail tenants update globex --recipient {RECIPIENT}"));
+    let cluster = &mut env.cluster;
+    let away = cluster.follower().await;
+    cluster.kill(away);
+    let id = cluster.leader().await;
+    let api = cluster.api(id);
+    let erased = [publish(&api, 1, 20_000).await];
+    api.publish(event("globex", "orders.paid", "{}")).await.unwrap();
+    wait_for_metric(cluster, id, "pushrail_key_erasure_pending 1").await;
+    let mut maintenance = MaintenanceClient::new(api.channel());
+    let backup = maintenance.start_backup(v1::StartBackupRequest::default()).await;
+    let request = v1::ReadBackupRequest {
+        backup: backup.unwrap().into_inner().backup,
+        file: "CURRENT".to_owned(),
+        ..v1::ReadBackupRequest::default()
+    };
+    // Keep reading, so that the backup cannot end by being idle.
+    let backup = tokio::spawn(async move {
+        eventually("the backup has ended", WAIT_TIMEOUT * 5, || async {
+            match maintenance.clone().read_backup(request.clone()).await {
+                Err(status) if status.code() == Code::NotFound => Ok(()),
+                other => Err(format!("{other:?}")),
+            }
+        })
+        .await;
+    });
+
+    // The pass for the private event's key begins after 12 of the 24 hours.
+    set_clocks_hours_ahead(cluster, 13);
+    for id in cluster.running_nodes() {
+        wait_for_log(cluster, id, "erasure is waiting for a lagging node").await;
+    }
+    wait_for_log(cluster, id, "erasure is waiting for a backup").await;
+    cluster.restart(away);
+
+    cluster.wait_until_ready().await;
+    cluster.wait_until_applied().await;
+    wait_for_metric(cluster, away, "pushrail_snapshots_installed_total 0").await;
+    wait_for_metric(cluster, 6 - id - away, "pushrail_key_erasure_pending 0").await;
+    wait_for_metric(cluster, id, r#"pushrail_erasure_overdue_seconds{kind="keys"} 0"#).await;
+    assert!(!backup.is_finished());
+
+    // Neither the node nor the backup can delay an erasure beyond its time.
+    cluster.node(away).terminate(WAIT_TIMEOUT).await;
+    cluster.leader().await;
+    expunge(&api, &erased).await;
+    wait_for_metric(cluster, id, "pushrail_erasure_pending 1").await;
+    set_clocks_hours_ahead(cluster, 38);
+
+    wait_for_nonzero_metric(cluster, id, OVERDUE).await;
+    wait_for_metric(cluster, id, &format!("{OVERDUE} 0")).await;
+    wait_until_erased(cluster, id, &erased).await;
+    wait_for_metric(cluster, id, "pushrail_key_erasure_pending 0").await;
+    backup.await.unwrap();
+    cluster.assert_no_crashes();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn erasure_replaces_the_snapshot_of_a_slow_transfer() {
+    let options = ClusterOptions::three_nodes()
+        .with_setting(QUICK)
+        .with_setting(SLOW);
+    let mut cluster = Cluster::start(options).await;
+    let away = cluster.follower().await;
+    cluster.kill(away);
+    let api = cluster.api(cluster.leader().await);
+    api.create_tenant("acme").await.unwrap();
+    let erased = [publish(&api, 1, 20_000).await, publish(&api, 2, 20_000).await];
+    publish_large_events(&api, 10..58).await;
+    // The first erasure purges the log.
+    expunge(&api, &erased[..1]).await;
+    for id in cluster.running_nodes() {
+        wait_for_log(&mut cluster, id, PASS_DONE).await;
+    }
+    cluster.restart(away);
+    wait_for_snapshot_bytes(&mut cluster, away, 1).await;
+
+    expunge(&api, &erased[1..]).await;
+
+    wait_for_nonzero_metric(&mut cluster, away, "pushrail_snapshots_installed_total").await;
+    let logs = [1, 2, 3]
+        .map(|id| fs::read_to_string(cluster.node(id).log_path()).unwrap())
+        .concat();
+    assert!(logs.contains("continuing a transfer with a newer snapshot"));
+    assert!(!logs.contains("the snapshot could not be read"));
+    wait_until_erased(&mut cluster, away, &erased[1..]).await;
+    cluster.assert_no_crashes();
+}
+
+fn set_clocks_hours_ahead(cluster: &mut Cluster, hours: i64) {
+    for id in cluster.ids() {
+        cluster.node(id).wall_clock().set_offset(hours * 3600);
+    }
 }
 
 struct PublishedEvent {

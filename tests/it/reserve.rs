@@ -19,11 +19,13 @@ use tonic::Code;
 
 use crate::retention::set_clocks_seconds_ahead;
 use crate::snapshots::{
-    SHORT_LOG, downloaded_snapshot_bytes, http_addresses_except, read_metric, write_until_log_purged,
+    SHORT_LOG, downloaded_snapshot_bytes, http_addresses_except, publish_large_events, read_metric,
+    write_until_log_purged,
 };
 use crate::terminal::{CliTerminal, assert_contains};
 use crate::test_env::{TestEnv, WAIT_TIMEOUT, wait_for_log, wait_for_nonzero_metric};
 
+const MISSING_BYTES: &str = "pushrail_snapshot_missing_bytes";
 const PUBLISH: &str = "pushrail publish --type hook.made --data 1";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -262,9 +264,48 @@ mod small_disk {
             Ok(0)
         );
         assert_eq!(downloaded_snapshot_bytes(&env.cluster.node(3).data_dir()), 0);
+        wait_for_nonzero_metric(&mut env.cluster, 3, MISSING_BYTES).await;
         disk.fill(0);
         env.cluster.wait_until_ready().await;
         wait_for_nonzero_metric(&mut env.cluster, 3, "pushrail_snapshots_installed_total").await;
+        assert_eq!(
+            read_metric(env.cluster.node(3).http_address(), MISSING_BYTES).await,
+            Ok(0)
+        );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn emptied_node_receives_snapshot_that_did_not_fit() {
+        let options = ClusterOptions::three_nodes()
+            .with_setting("disk.reserve=1MiB")
+            .with_setting(SHORT_LOG);
+        let (mut env, disk) = start_with_small_disk(options, 3).await;
+        let terminal = CliTerminal::new(&mut env);
+        let api = env.cluster.api(1);
+        api.create_tenant("acme").await.unwrap();
+        publish_large_events(&api, 0..24).await;
+        env.cluster.wait_until_applied().await;
+        env.cluster.node(3).terminate(WAIT_TIMEOUT).await;
+        publish_large_events(&api, 24..32).await;
+        write_until_log_purged(&api, &http_addresses_except(&mut env, &[3])).await;
+        // The snapshot needs 8 MiB and a margin of 16 MiB. The node's log and state take 6 MiB each.
+        disk.fill_until_free(17);
+        env.cluster.restart(3);
+        wait_for_nonzero_metric(&mut env.cluster, 3, MISSING_BYTES).await;
+
+        // These are the steps of the runbook.
+        terminal
+            .wait_for_output("pushrail doctor --before-stopping 3 && echo proceed", "proceed")
+            .await;
+        env.cluster.node(3).terminate(WAIT_TIMEOUT).await;
+        terminal.run_ok("ls node-3/state/db-1/CURRENT && find node-3/ -mindepth 1 -delete");
+        env.cluster.restart(3);
+
+        env.cluster.wait_until_ready().await;
+        wait_for_nonzero_metric(&mut env.cluster, 3, "pushrail_snapshots_installed_total").await;
+        terminal
+            .wait_for_output("pushrail cluster verify -o json", "agreed")
+            .await;
     }
 }
 

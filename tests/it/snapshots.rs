@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::path::Path;
 
 use harness::api_client::{ApiClient, event, incompressible_bytes};
@@ -15,12 +16,12 @@ use harness::thread_pause::{APPLY_THREAD, ThreadPauseGuard};
 
 use crate::members;
 use crate::replicas::assert_replicas_identical;
-use crate::test_env::{TestEnv, WAIT_TIMEOUT};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT, wait_for_nonzero_metric};
 
 /// The setting for the shortest Raft log that can be configured.
 pub(crate) const SHORT_LOG: &str = "raft.log_entries_max=100";
 /// The lowest snapshot rate that can be configured. At this rate, sending a test's snapshot takes a few seconds.
-const SLOW: &str = "raft.snapshot_bytes_per_second=1MiB";
+pub(crate) const SLOW: &str = "raft.snapshot_bytes_per_second=1MiB";
 const MIB: u64 = 1024 * 1024;
 /// The number of large events.
 const LARGE: usize = 24;
@@ -76,7 +77,15 @@ pub(crate) fn http_addresses_except(env: &mut TestEnv, away: &[u64]) -> Vec<Sock
     ids.map(|id| env.cluster.node(id).http_address()).collect()
 }
 
-async fn wait_for_snapshot_bytes(cluster: &mut Cluster, id: u64, bytes: u64) {
+/// Publishes events of 256 KiB each for the tenant `acme`.
+pub(crate) async fn publish_large_events(api: &ApiClient, seeds: Range<u64>) {
+    for seed in seeds {
+        let large = event("acme", "orders.large", incompressible_bytes(seed, QUARTER));
+        api.publish(large).await.unwrap();
+    }
+}
+
+pub(crate) async fn wait_for_snapshot_bytes(cluster: &mut Cluster, id: u64, bytes: u64) {
     let data = cluster.node(id).data_dir();
     eventually("a part of the copy is there", WAIT_TIMEOUT, || async {
         let received = downloaded_snapshot_bytes(&data);
@@ -152,10 +161,7 @@ async fn snapshot_transfer_survives_node_crashes() {
     let away = env.cluster.follower().await;
     env.cluster.kill(away);
     let api = env.cluster.api(leader);
-    for seed in 0..LARGE as u64 {
-        let large = event("acme", "orders.large", incompressible_bytes(seed, QUARTER));
-        api.publish(large).await.unwrap();
-    }
+    publish_large_events(&api, 0..LARGE as u64).await;
     write_until_log_purged(&api, &http_addresses_except(&mut env, &[away])).await;
 
     // Kill the receiving node during the snapshot transfer. After a restart, it keeps the part that it already has.
@@ -177,7 +183,7 @@ async fn snapshot_transfer_survives_node_crashes() {
     )
     .await;
     assert!(sent.clone().unwrap() < 6 * MIB, "{sent:?}");
-    // Kill the leader, which is sending the snapshot. The next leader starts the transfer again.
+    // Kill the leader, which is sending the snapshot.
     env.cluster.kill(leader);
     env.cluster.restart(leader);
     env.cluster.wait_until_ready().await;
@@ -196,6 +202,57 @@ async fn snapshot_transfer_survives_node_crashes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn files_are_sent_once_despite_election_and_second_outage() {
+    const SENT: &str = "pushrail_snapshot_sent_bytes_total";
+    const INSTALLED: &str = "pushrail_snapshots_installed_total";
+    let options = ClusterOptions::three_nodes()
+        .with_setting(SHORT_LOG)
+        .with_setting(SLOW);
+    let mut env = TestEnv::start(options).await;
+    env.api().create_tenant("acme").await.unwrap();
+    let away = env.cluster.follower().await;
+    env.cluster.kill(away);
+    let api = env.cluster.api(env.cluster.leader().await);
+    publish_large_events(&api, 0..40).await;
+    write_until_log_purged(&api, &http_addresses_except(&mut env, &[away])).await;
+    env.cluster.restart(away);
+    wait_for_snapshot_bytes(&mut env.cluster, away, 4 * MIB).await;
+    let sender = fs::read_to_string(
+        env.cluster
+            .node(away)
+            .data_dir()
+            .join("snapshots/arriving/sender"),
+    );
+    let sender: u64 = sender.unwrap().parse().unwrap();
+    let other = 6 - sender - away;
+    let [sender_http, other_http] = [sender, other].map(|id| env.cluster.node(id).http_address());
+
+    env.cluster.freeze(sender);
+    let sent_by_other = read_metric(other_http, SENT).await.unwrap();
+    wait_for_nonzero_metric(&mut env.cluster, other, "pushrail_raft_is_leader").await;
+    env.cluster.thaw(sender);
+
+    wait_for_nonzero_metric(&mut env.cluster, away, INSTALLED).await;
+    assert_eq!(read_metric(other_http, SENT).await, Ok(sent_by_other));
+    let first = read_metric(sender_http, SENT).await.unwrap();
+    // The chunks that were in flight are sent again.
+    assert!((10 * MIB..14 * MIB).contains(&first), "{first}");
+
+    // The node misses the entries that follow its snapshot, but already has most files of the next one.
+    env.cluster.kill(away);
+    write_until_log_purged(&api, &[sender_http, other_http]).await;
+    env.cluster.restart(away);
+
+    wait_for_nonzero_metric(&mut env.cluster, away, INSTALLED).await;
+    let second = read_metric(sender_http, SENT).await.unwrap() - first;
+    assert!(second < 5 * MIB, "{second}");
+    env.cluster.wait_until_ready().await;
+    env.cluster.wait_until_applied().await;
+    env.cluster.assert_no_crashes();
+    assert_replicas_identical(&mut env.cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn node_removed_during_snapshot_transfer_exits() {
     let mut env = TestEnv::start(
         ClusterOptions::three_nodes()
@@ -206,10 +263,7 @@ async fn node_removed_during_snapshot_transfer_exits() {
     env.create_webhook("acme", "orders", ResponseScript::default())
         .await;
     let api = env.cluster.api(env.cluster.leader().await);
-    for seed in 0..LARGE as u64 {
-        let large = event("acme", "orders.large", incompressible_bytes(seed, QUARTER));
-        api.publish(large).await.unwrap();
-    }
+    publish_large_events(&api, 0..LARGE as u64).await;
     write_until_log_purged(&api, &http_addresses_except(&mut env, &[])).await;
     env.cluster.start_spare(4).await;
     members::add_member(&env.cluster, &api, 4).await.unwrap();

@@ -1,9 +1,9 @@
 //! Transfers leadership when another node is better suited to lead. This happens if the leader's clock disagrees with
-//! the majority, or if the leader is drained or has withdrawn. It also happens if the leader must apply a backlog
-//! before it can assign timestamps and another node has far less to apply. Finally, it happens if a member has lost its
-//! disk, because only a new leader replicates the log to that member again.
+//! the majority, if the leader is drained or has withdrawn, or if it must apply a far larger backlog than another node.
+//! It also happens if a member has lost its disk, because only a new leader replicates the log to that member again,
+//! and if the previous leader can resume a snapshot transfer.
 //!
-//! Once started, a transfer is never cancelled: the Raft core stops proposing, even if the clocks or the state recover.
+//! A transfer cannot be cancelled. If no node takes over within an election timeout, the old leader may stand again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,6 +71,7 @@ impl LeadershipTransfer {
         let voters = others.len() + 1;
         let lost_log = self.peers.nodes_with_lost_log();
         others.retain(|candidate| !lost_log.contains(&candidate.node));
+        let senders = self.peers.snapshot_transfers().awaited_senders(observation.term);
         let local = self.lease.local_status();
         let out_of_service_reason = || match local.withdrawn {
             Some(fault) => format!("this node has withdrawn because {}", fault.description()),
@@ -116,14 +117,21 @@ impl LeadershipTransfer {
                 out_of_service_reason()
             }
             (_, None) => {
-                let needed = !lost_log.is_empty() && self.has_led_long_enough(observation.term);
+                let needed = !(lost_log.is_empty() && senders.is_empty())
+                    && self.has_led_long_enough(observation.term);
                 others.retain(|candidate| {
                     needed && candidate.is_up_to_date() && !observation.skewed.contains_key(&candidate.node)
                 });
                 if (others.len() + 1) * 2 <= voters {
                     return;
                 }
-                "a node has lost acknowledged log entries, and only a new leader can resend them".to_owned()
+                if lost_log.is_empty() {
+                    others.retain(|candidate| senders.contains(&candidate.node));
+                    "only the previous leader can resume a snapshot transfer".to_owned()
+                } else {
+                    "a node has lost acknowledged log entries, and only a new leader can resend them"
+                        .to_owned()
+                }
             }
         };
         let Some(TransferCandidate { node: candidate, .. }) = candidates::best_candidate(&others) else {

@@ -5,6 +5,7 @@
 //! the sender now has a newer snapshot, because most of the files are the same.
 
 mod fetch;
+mod hand_back;
 pub(crate) mod receive;
 pub(crate) mod send;
 
@@ -15,6 +16,7 @@ use std::time::Duration;
 use pushrail_model::ids::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep_until};
 
+use crate::snapshot::transfer::hand_back::HandBackRequests;
 use crate::status::SnapshotProgress;
 
 /// The size of one chunk.
@@ -41,6 +43,7 @@ struct TransferTable {
     to: BTreeMap<NodeId, TransferState>,
     /// The earliest time at which the next chunk may be sent.
     next: Instant,
+    hand_backs: HandBackRequests,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -61,6 +64,7 @@ impl SnapshotTransfers {
             table: Mutex::new(TransferTable {
                 to: BTreeMap::new(),
                 next: Instant::now(),
+                hand_backs: HandBackRequests::default(),
             }),
         }
     }
@@ -101,6 +105,26 @@ impl SnapshotTransfers {
             .values()
             .filter(|transfer| transfer.last_progress_at.elapsed() < STALL_TIMEOUT);
         needed.map(|transfer| transfer.after).min()
+    }
+
+    /// Returns the nodes that could resume an interrupted transfer if they took over from the leader of `term`.
+    pub(crate) fn awaited_senders(&self, term: u64) -> Vec<NodeId> {
+        self.lock().hand_backs.awaited_senders(term, Instant::now())
+    }
+
+    /// Whether `receiver` may decline an offer in favor of its previous sender.
+    fn can_hand_back(&self, receiver: NodeId, term: u64) -> bool {
+        self.lock().hand_backs.is_allowed(receiver, term, Instant::now())
+    }
+
+    /// Leaves time to hand leadership back to `sender`, from which `receiver` has downloaded `bytes`.
+    async fn wait_for_hand_back(&self, receiver: NodeId, sender: NodeId, term: u64, bytes: u64) {
+        let work = Duration::from_secs(bytes / self.bytes_per_second);
+        let until = self
+            .lock()
+            .hand_backs
+            .record(receiver, sender, term, work, Instant::now());
+        sleep_until(until).await;
     }
 
     fn lock(&self) -> MutexGuard<'_, TransferTable> {

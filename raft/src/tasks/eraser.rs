@@ -1,11 +1,12 @@
 //! Removes erased data from this node's disk: from the log, the state's files and snapshots. One such removal is called
 //! a *pass*.
 //!
-//! Payloads and keys each have their own task, so that a long pass for payloads does not delay a pass for keys.
-//!
+//! Payloads and keys each have their own task, so that a long pass for payloads does not delay a pass for keys. A pass
+//! waits for lagging members, backups and snapshot transfers, but only while it can still finish in time.
 //! Invariant: every step of a pass is idempotent, and the disk is recorded as clean only after the last step.
 
 mod record;
+mod rewrite;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,16 +16,13 @@ use std::time::Duration;
 use pushrail_machine::erasure::{self, ErasureKind};
 use pushrail_machine::query;
 use pushrail_machine::store::StoreError;
-use pushrail_model::time::Timestamp;
-use pushrail_rocks::RocksStore;
-use tokio::task::block_in_place;
+use pushrail_model::time::{Span, Timestamp};
 use tokio::time::{Instant, sleep};
 
-use crate::disk;
 use crate::error::{FatalError, io_error};
-use crate::metrics::ERASURE_PENDING;
-use crate::snapshot::SnapshotStore;
+use crate::metrics::{ERASURE_OVERDUE_SECONDS, ERASURE_PENDING, KEY_ERASURE_PENDING};
 use crate::snapshot::transfer::receive::SnapshotReceiver;
+use crate::snapshot::{SnapshotStore, rewritten};
 use crate::state::StateHandle;
 use crate::supervisor::run_blocking;
 use crate::tasks::eraser::record::{ErasurePass, ErasurePosition, ErasureProgress};
@@ -33,9 +31,9 @@ use crate::time::clock::Clock;
 
 /// The maximum interval at which the eraser polls while it waits.
 const POLL_MAX: Duration = Duration::from_secs(1);
-/// The maximum time that an erasure pass waits before it purges the log. A follower that lags by less than this can
-/// still catch up without a snapshot.
-const GRACE_MAX: Duration = Duration::from_secs(15 * 60);
+/// How long a pass waits before it purges the log, even if it is late. Healthy followers receive the entries in that
+/// time, and a node that has just started learns which members lag.
+const GRACE_MAX: Duration = Duration::from_secs(10);
 /// The minimum delay before a step of an erasure pass is retried.
 const RETRY_MIN: Duration = Duration::from_secs(10);
 
@@ -75,13 +73,14 @@ impl DiskEraser {
                 return Ok(());
             }
             let pending = last.index > record.clean.index;
-            if self.kind == ErasureKind::Payloads {
-                metrics::gauge!(ERASURE_PENDING).set(u8::from(pending));
-            }
+            self.export_metrics(pending.then_some(record), now);
             if !pending {
                 record.clean.time_micros = last.time_micros;
             } else if let Some(pass) = record.pass {
-                self.finish_pass(pass).await?;
+                tokio::select! {
+                    finished = self.finish_pass(pass, record.wait_limit(self.within)) => finished?,
+                    replaced = self.export_metrics_until_state_replaced(record, &path) => return replaced,
+                }
                 if self.progress_file_path() != path {
                     return Ok(());
                 }
@@ -94,12 +93,40 @@ impl DiskEraser {
                 record.pass = Some(self.begin_pass(last).await?);
             }
             if pending && record != saved {
-                save_progress(record, &path).await;
+                let path = path.clone();
+                save_or_warn(move || record.save(&path)).await;
                 saved = record;
             } else {
                 self.sleep_poll_interval().await;
             }
         }
+    }
+
+    async fn export_metrics_until_state_replaced(
+        &self,
+        record: ErasureProgress,
+        path: &Path,
+    ) -> Result<(), StoreError> {
+        while self.progress_file_path() == path {
+            self.export_metrics(Some(record), self.now()?);
+            self.sleep_poll_interval().await;
+        }
+        Ok(())
+    }
+
+    /// Updates the gauges. `pending` is `None` if the disk holds no erased data.
+    fn export_metrics(&self, pending: Option<ErasureProgress>, now: Timestamp) {
+        let (pending_gauge, kind) = match self.kind {
+            ErasureKind::Payloads => (ERASURE_PENDING, "payloads"),
+            ErasureKind::Keys => (KEY_ERASURE_PENDING, "keys"),
+        };
+        let overdue = pending.map_or(Duration::ZERO, |record| record.overdue_by(now, self.within));
+        metrics::gauge!(ERASURE_OVERDUE_SECONDS, "kind" => kind).set(overdue.as_secs_f64().floor());
+        metrics::gauge!(pending_gauge).set(u8::from(pending.is_some()));
+    }
+
+    fn now(&self) -> Result<Timestamp, StoreError> {
+        self.last_erasure_position().map(|(_, now)| now)
     }
 
     /// Returns the position of the state's last erasure, and the current time.
@@ -110,9 +137,21 @@ impl DiskEraser {
         let view = self.state.view()?;
         let state_time = query::cluster_time(&view)?;
         let wall = self.clock.wall();
+        // The state's time does not advance in an idle cluster, but the lease shows how recent the state is.
+        let lease = self
+            .trimmer
+            .lease
+            .view(view.applied_index(), self.state.current_generation().number);
+        let current_at = self
+            .trimmer
+            .lease
+            .max_staleness(view.applied_index())
+            .map_or(state_time, |staleness| {
+                state_time.max(lease.state_time_now().minus(Span::from_duration(staleness)))
+            });
         let position = ErasurePosition {
             index: erasure::last_erasure(&view, self.kind)?.map_or(0, |last| last.index.0),
-            time_micros: state_time.min(wall).0,
+            time_micros: current_at.min(wall).0,
         };
         Ok((position, state_time.max(wall)))
     }
@@ -135,18 +174,51 @@ impl DiskEraser {
         })
     }
 
-    async fn finish_pass(&self, pass: ErasurePass) -> Result<(), StoreError> {
-        let waited = self
-            .clock
-            .wall()
-            .since(Timestamp(pass.started_at_micros))
-            .as_duration();
-        sleep((self.within / 8).min(GRACE_MAX).saturating_sub(waited)).await;
-        self.purge_log(pass.log_offset).await.map_err(log_purge_error)?;
-        while !self.rewrite_state_files().await? {}
-        // Order: remove checkpoints and other copies only after the state's files have been rewritten. Any checkpoint
-        // created before the rewrite has hard links to the old files, which contain the erased data.
-        self.remove_stale_copies().await;
+    /// Cleans the log and the state concurrently, so that a wait for one does not use up the time of the other.
+    async fn finish_pass(&self, pass: ErasurePass, wait_limit: Timestamp) -> Result<(), StoreError> {
+        let clean_log = async {
+            self.wait_for_members(pass.log_offset, wait_limit).await?;
+            self.purge_log(pass.log_offset).await.map_err(log_purge_error)
+        };
+        let clean_state = async {
+            self.rewrite_once(pass.upto.index, wait_limit).await?;
+            // Order: remove checkpoints and other copies only after the state's files have been rewritten. Any
+            // checkpoint created before the rewrite has hard links to the old files, which contain the erased data.
+            self.remove_stale_copies(wait_limit).await
+        };
+        tokio::try_join!(clean_log, clean_state).map(drop)
+    }
+
+    /// Waits until no member needs the log files before `offset`, or until `wait_limit`.
+    async fn wait_for_members(&self, offset: u64, wait_limit: Timestamp) -> Result<(), StoreError> {
+        let grace = (self.within / 8).min(GRACE_MAX);
+        sleep(grace).await;
+        let mut was_logged = false;
+        while let Some(last) = self.trimmer.log.last_index_before_offset(offset) {
+            let is_needed = self
+                .trimmer
+                .lowest_needed_index()
+                .is_some_and(|needed| needed <= last);
+            // Only the leader knows what the members need.
+            let is_known = self
+                .trimmer
+                .lease
+                .time_since_leader_response()
+                .is_some_and(|since| since < grace);
+            if is_known && !is_needed {
+                break;
+            }
+            if self.now()? >= wait_limit {
+                if is_needed {
+                    tracing::warn!(what = ?self.kind, "erasure cannot wait any longer for a lagging node, which will need a snapshot");
+                }
+                break;
+            }
+            if is_needed && !std::mem::replace(&mut was_logged, true) {
+                tracing::info!(what = ?self.kind, "erasure is waiting for a lagging node");
+            }
+            self.sleep_poll_interval().await;
+        }
         Ok(())
     }
 
@@ -168,69 +240,65 @@ impl DiskEraser {
         log.wait_for_flush().await
     }
 
-    /// Rewrites the state's files. Returns whether the erased rows are gone from disk.
-    async fn rewrite_state_files(&self) -> Result<bool, StoreError> {
-        let store = self.state.current_generation().store.clone();
-        let tables = self.kind.tables();
-        let retry = (self.within / 100).max(RETRY_MIN);
-        let sequence = store.last_commit_sequence();
-        while block_in_place(|| store.has_open_view_before(sequence))? {
-            self.sleep_poll_interval().await;
+    /// Removes the erasures up to `index` from the state's files, unless this node did so before a restart or the
+    /// sender of its snapshot did.
+    async fn rewrite_once(&self, index: u64, wait_limit: Timestamp) -> Result<(), StoreError> {
+        let kind = self.kind;
+        let dir = self.state.current_generation().store.path();
+        let read_dir = dir.clone();
+        if run_blocking(move || rewritten::load(&read_dir, kind)).await >= index {
+            return Ok(());
         }
-        // Rewrite only if there is enough free space. All nodes rewrite at about the same time, so filling the disk
-        // would stop them all.
-        let needed_bytes = block_in_place(|| store.estimate_rewrite_bytes(tables))?;
-        let free_bytes = free_bytes(&store);
-        if free_bytes < needed_bytes {
-            tracing::error!(what = ?self.kind, needed_bytes, free_bytes, "erasure is waiting for free disk space, which it needs to rewrite the files that contain the \
-                 erased data");
-            sleep(retry).await;
-            return Ok(false);
-        }
-        let mut replaced = run_blocking(move || store.rewrite_table_files(tables)).await?;
-        let deadline = Instant::now() + retry;
-        loop {
-            replaced =
-                run_blocking(move || replaced.into_iter().filter(|path| path.exists()).collect()).await;
-            if replaced.is_empty() {
-                return Ok(true);
+        tracing::info!(what = ?kind, index, "rewriting the files with erased data");
+        let mut has_cancelled = false;
+        while !self.rewrite_state_files().await? {
+            // Checkpoints may hold the space that the rewrite lacks. Cancel them only once, or a disk that is too small
+            // for the rewrite would also prevent all backups.
+            if !has_cancelled && self.now()? >= wait_limit {
+                has_cancelled = true;
+                self.remove_stale_copies(wait_limit).await?;
             }
-            if Instant::now() > deadline {
-                tracing::warn!(
-                    files = replaced.len(),
-                    "old files that may contain erased data are still on disk; repeating the erasure"
-                );
-                return Ok(false);
-            }
-            self.sleep_poll_interval().await;
         }
+        save_or_warn(move || rewritten::save(&dir, kind, index)).await;
+        Ok(())
     }
 
-    /// Removes checkpoints, replaced states and partial downloads. Waits for any transfer that is making progress.
-    async fn remove_stale_copies(&self) {
+    /// Removes checkpoints, replaced states and partial downloads. Waits for their users until `wait_limit`.
+    async fn remove_stale_copies(&self, wait_limit: Timestamp) -> Result<(), StoreError> {
         let checkpoint_count = self.snapshots.started_checkpoint_count();
+        let mut was_logged = false;
         loop {
+            let can_wait = self.now()? < wait_limit;
             let state = self.state.clone();
             let snapshots = self.snapshots.clone();
-            let sending = self
-                .trimmer
-                .peers
-                .snapshot_transfers()
-                .log_needed_after_index()
-                .is_some();
             let idle = self.receiver.try_lock_transfers();
             let remove = move || {
                 state.remove_unused_generations();
-                let stale = snapshots.checkpoint_dirs_before(checkpoint_count)?;
-                if idle.is_none() || state.has_retired_generations() || (sending && !stale.is_empty()) {
+                if !snapshots.checkpoint_dirs_before(checkpoint_count)?.is_empty() {
+                    if !can_wait {
+                        snapshots.revoke_checkpoints_before(checkpoint_count)?;
+                    }
                     return Ok(false);
                 }
-                stale.iter().try_for_each(std::fs::remove_dir_all)?;
+                let is_downloading = idle.is_none() || snapshots.partial_download_sender().is_some();
+                if state.has_retired_generations() || (can_wait && is_downloading) {
+                    return Ok(false);
+                }
+                // Never cancel a running download. Its sender's pass replaces the offer in time, which deletes the
+                // files with erased data here and keeps the others.
+                if idle.is_none() {
+                    return Ok(true);
+                }
                 snapshots.remove_downloads().map_err(io::Error::other)
             };
             match run_blocking(remove).await {
-                Ok(true) => return,
-                Ok(false) => self.sleep_poll_interval().await,
+                Ok(true) => return Ok(()),
+                Ok(false) => {
+                    if can_wait && !std::mem::replace(&mut was_logged, true) {
+                        tracing::info!(what = ?self.kind, "erasure is waiting for a backup or a snapshot transfer");
+                    }
+                    self.sleep_poll_interval().await;
+                }
                 Err(error) => {
                     tracing::warn!(%error, "an old snapshot that may contain erased data could not be removed; retrying");
                     sleep(RETRY_MIN).await;
@@ -252,16 +320,10 @@ impl DiskEraser {
     }
 }
 
-async fn save_progress(record: ErasureProgress, path: &Path) {
-    let path = path.to_path_buf();
-    if let Err(error) = run_blocking(move || record.save(&path)).await {
+async fn save_or_warn(save: impl FnOnce() -> io::Result<()> + Send + 'static) {
+    if let Err(error) = run_blocking(save).await {
         tracing::warn!(%error, "the progress of an erasure could not be saved to disk; the erasure continues");
     }
-}
-
-/// Returns the free disk space. If the file system does not report it, returns `u64::MAX` so that erasure proceeds.
-fn free_bytes(store: &RocksStore) -> u64 {
-    disk::free_bytes(&store.path()).unwrap_or(u64::MAX)
 }
 
 fn log_purge_error(error: io::Error) -> StoreError {

@@ -1,4 +1,7 @@
-//! Downloads a snapshot's files into a directory in chunks, reusing matching data that is already there.
+//! Downloads a snapshot's files into a directory in chunks, reusing matching data that is already there or in this
+//! node's state. A second snapshot from the same sender therefore needs only the files that have changed.
+//!
+//! Invariant: a file that is hard-linked to the state is never written.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fs::{self, File, OpenOptions};
@@ -15,8 +18,9 @@ use tonic::Status;
 use crate::disk;
 use crate::error::{format_error_chain, io_error};
 use crate::log::seal;
+use crate::metrics::SNAPSHOT_MISSING_BYTES;
 use crate::snapshot::transfer::{CHUNK_BYTES, CHUNKS_IN_FLIGHT};
-use crate::snapshot::{is_immutable, run_blocking_io};
+use crate::snapshot::{SENDER_FILE, is_immutable, link_or_copy, remove_shared_files, run_blocking_io};
 use crate::wire::proto;
 use crate::wire::proto::snapshot_part::Part;
 use crate::wire::proto::snapshot_wish::Wish;
@@ -30,9 +34,29 @@ const HEADROOM_BYTES: u64 = 16 * 1024 * 1024;
 /// The channel for requests to the sender.
 pub(crate) type ChunkRequestSender = mpsc::Sender<Result<proto::SnapshotWish, Status>>;
 
+/// The local files that are known to equal immutable files of one database. A transfer that resumes does not read them
+/// again, which would take about as long as downloading them.
+#[derive(Debug, Default)]
+pub(crate) struct VerifiedFiles {
+    database: Option<u64>,
+    paths: BTreeSet<PathBuf>,
+}
+
+impl VerifiedFiles {
+    /// Forgets the files unless they are known to be from `database`.
+    pub(super) fn select_database(&mut self, database: Option<u64>) {
+        if database.is_none() || database != self.database {
+            self.paths.clear();
+        }
+        self.database = database;
+    }
+}
+
 /// A download in progress.
 pub(super) struct SnapshotDownload<'a, S> {
     pub(super) dir: PathBuf,
+    pub(super) state_dir: PathBuf,
+    pub(super) verified: &'a mut VerifiedFiles,
     pub(super) parts: S,
     pub(super) requests: &'a ChunkRequestSender,
 }
@@ -47,26 +71,79 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Snaps
             )));
         }
         let dir = self.dir.clone();
+        let state_dir = self.state_dir.clone();
         let offered = files.to_vec();
-        let missing = run_blocking(move || {
+        let found = run_blocking(move || {
             prepare_download_dir(&dir, &names).map_err(|error| download_error(&dir, error))?;
             Ok(offered
                 .iter()
-                .map(|file| missing_bytes(&dir, file))
+                .map(|file| LocalFile::find(&dir, &state_dir, file))
                 .collect::<Vec<_>>())
         });
-        let missing = missing.await?;
+        let found = found.await?;
         // Installing the snapshot hard-links the immutable files and copies the others. The copies need space too.
         let copied = files.iter().filter(|file| !is_immutable(Path::new(&file.name)));
-        let sizes = missing.iter().copied().chain(copied.map(|file| file.bytes));
+        let sizes = found
+            .iter()
+            .map(|local| local.missing_bytes)
+            .chain(copied.map(|file| file.bytes));
         let mut needed_bytes = sizes.fold(HEADROOM_BYTES, u64::saturating_add);
-        for ((number, file), missing) in (0..).zip(files).zip(missing) {
+        let mut links = Vec::new();
+        for ((number, file), local) in (0..).zip(files).zip(found) {
             // Check the free space before each file, because other data may fill the disk during a long transfer.
             self.check_space(needed_bytes).await?;
+            let path = self.dir.join(&file.name);
+            if let Some(complete) = local.complete {
+                if self.has_same_content(number, file.bytes, &complete).await? {
+                    self.send_request(Wish::Kept(file.bytes)).await?;
+                    links.extend((complete != path).then_some((complete, path)));
+                    continue;
+                }
+                if complete != path {
+                    self.check_space(needed_bytes.saturating_add(file.bytes)).await?;
+                }
+            }
+            self.verified.paths.remove(&path);
             self.fetch_file(number, file).await?;
-            needed_bytes = needed_bytes.saturating_sub(missing);
+            self.verified.paths.insert(path);
+            needed_bytes = needed_bytes.saturating_sub(local.missing_bytes);
         }
-        Ok(())
+        // Order: link last, so that an interrupted download has no links. Version 0.2.0 would write through them.
+        run_blocking(move || {
+            links
+                .iter()
+                .try_for_each(|(from, to)| link_or_copy(from, to).map_err(|error| download_error(to, error)))
+        })
+        .await
+    }
+
+    /// Whether the immutable file at `path` equals the offered file with this number.
+    async fn has_same_content(&mut self, number: u32, bytes: u64, path: &Path) -> Result<bool, Status> {
+        if self.verified.paths.contains(path) {
+            return Ok(true);
+        }
+        let local = path.to_path_buf();
+        let read = move || {
+            let file = File::open(local)?;
+            // The transfer that wrote the file may have ended before it synced the file.
+            file.sync_all()?;
+            seal::checksum_prefix(&file, bytes)
+        };
+        // A compaction may have deleted the file, which is then downloaded.
+        let local = run_blocking(move || Ok(read().ok().and_then(Result::ok)));
+        let (local, remote) = tokio::try_join!(local, self.request_checksum(number, bytes))?;
+        let is_same = local == Some(remote);
+        self.verified.paths.extend(is_same.then(|| path.to_path_buf()));
+        Ok(is_same)
+    }
+
+    async fn request_checksum(&mut self, file: u32, length: u64) -> Result<u32, Status> {
+        self.send_request(Wish::Sum(proto::SnapshotBeginning { file, length }))
+            .await?;
+        let Part::Sum(checksum) = receive_next_message(&mut self.parts).await? else {
+            return Err(Status::invalid_argument("expected a checksum"));
+        };
+        Ok(checksum)
     }
 
     /// Fails if the disk has fewer than `needed_bytes` free. In that case, it also removes the partial download to free
@@ -80,11 +157,15 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Snaps
             }
             Ok(too_little)
         });
-        match too_little.await? {
+        let too_little = too_little.await?;
+        #[allow(clippy::cast_precision_loss, reason = "metric values may be rounded")]
+        let missing_bytes = too_little.map_or(0, |free_bytes| needed_bytes - free_bytes) as f64;
+        metrics::gauge!(SNAPSHOT_MISSING_BYTES).set(missing_bytes);
+        match too_little {
             None => Ok(()),
             Some(free_bytes) => Err(Status::resource_exhausted(format!(
                 "the snapshot does not fit on the disk of the receiving node: it needs {needed_bytes} more bytes, and \
-                 {free_bytes} are free; enlarge that disk, or restart that node on an empty data directory"
+                 {free_bytes} are free; enlarge that disk, or see \"A snapshot does not fit\" in the runbook"
             ))),
         }
     }
@@ -102,17 +183,9 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Snaps
         let target = Arc::new(opened.file);
         let existing_bytes = opened.existing_bytes;
         let mut requested = 0;
-        if existing_bytes > 0 {
-            let length = existing_bytes;
-            self.send_request(Wish::Sum(proto::SnapshotBeginning { file: number, length }))
-                .await?;
-            let Part::Sum(remote_checksum) = receive_next_message(&mut self.parts).await? else {
-                return Err(Status::invalid_argument("expected a checksum"));
-            };
-            if remote_checksum == opened.sum {
-                requested = existing_bytes;
-                self.send_request(Wish::Kept(existing_bytes)).await?;
-            }
+        if existing_bytes > 0 && self.request_checksum(number, existing_bytes).await? == opened.sum {
+            requested = existing_bytes;
+            self.send_request(Wish::Kept(existing_bytes)).await?;
         }
         let mut in_flight = VecDeque::new();
         let mut damaged = 0;
@@ -215,23 +288,43 @@ fn open_partial_file(path: &Path, bytes: u64) -> io::Result<PartialFile> {
     })
 }
 
-/// Creates the directory if necessary, and removes all files that are not in `names`.
+/// Creates the directory if necessary, and removes all files that are not in `names` or are linked to the state.
 fn prepare_download_dir(dir: &Path, names: &BTreeSet<String>) -> io::Result<()> {
     fs::create_dir_all(dir)?;
+    remove_shared_files(dir)?;
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
-        if !names.contains(&*entry.file_name().to_string_lossy()) {
+        let name = entry.file_name();
+        if name != SENDER_FILE && !names.contains(&*name.to_string_lossy()) {
             fs::remove_file(entry.path())?;
         }
     }
     Ok(())
 }
 
-/// Returns how many bytes of `file` are still missing from `dir`. An earlier transfer may have left part of the file
-/// there.
-fn missing_bytes(dir: &Path, file: &proto::SnapshotFile) -> u64 {
-    let existing_bytes = fs::metadata(dir.join(&file.name)).map_or(0, |existing_bytes| existing_bytes.len());
-    file.bytes.saturating_sub(existing_bytes)
+/// What this node may already have of an offered file.
+struct LocalFile {
+    /// An immutable file with the same name and size, in the download or in the state.
+    complete: Option<PathBuf>,
+    missing_bytes: u64,
+}
+
+impl LocalFile {
+    fn find(dir: &Path, state_dir: &Path, file: &proto::SnapshotFile) -> Self {
+        let size = |path: &Path| fs::metadata(path).ok().map(|found| found.len());
+        let downloaded = size(&dir.join(&file.name));
+        let path = if downloaded.is_some() { dir } else { state_dir }.join(&file.name);
+        let is_complete = is_immutable(&path) && size(&path) == Some(file.bytes);
+        let existing_bytes = if is_complete {
+            file.bytes
+        } else {
+            downloaded.unwrap_or(0)
+        };
+        Self {
+            complete: is_complete.then_some(path),
+            missing_bytes: file.bytes.saturating_sub(existing_bytes),
+        }
+    }
 }
 
 /// Whether `name` is a plain file name that cannot escape the directory.

@@ -4,20 +4,20 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use futures::Stream;
+use futures::{Stream, StreamExt};
 use pushrail_model::ids::{LogIndex, NodeId};
-use tokio::sync::{OwnedMutexGuard, RwLock};
+use tokio::sync::{OwnedMutexGuard, RwLock, RwLockWriteGuard, mpsc};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
 
 use crate::log::store::LogStore;
-use crate::metrics::SNAPSHOTS_INSTALLED_TOTAL;
+use crate::metrics::{SNAPSHOT_MISSING_BYTES, SNAPSHOTS_INSTALLED_TOTAL};
 use crate::peer::connections::PeerRegistry;
+use crate::snapshot::SnapshotStore;
 use crate::snapshot::transfer::fetch::{
-    ChunkRequestSender, SnapshotDownload, receive_next_message, request_message, run_blocking,
+    ChunkRequestSender, SnapshotDownload, VerifiedFiles, receive_next_message, request_message, run_blocking,
 };
-use crate::snapshot::{Snapshot, SnapshotStore};
 use crate::state::local::LocalState;
 use crate::types::Vote;
 use crate::wire::proto::snapshot_part::Part;
@@ -39,7 +39,7 @@ pub(crate) struct SnapshotReceiver {
     log: LogStore,
     /// Appends take this lock for reading. Installing a snapshot takes it for writing, which blocks the appends.
     append_lock: Arc<RwLock<()>>,
-    transfer_lock: Arc<tokio::sync::Mutex<()>>,
+    transfer_lock: Arc<tokio::sync::Mutex<VerifiedFiles>>,
     newest: Arc<Mutex<CancellationToken>>,
 }
 
@@ -50,6 +50,7 @@ impl SnapshotReceiver {
         snapshots: SnapshotStore,
         log: LogStore,
     ) -> Self {
+        metrics::gauge!(SNAPSHOT_MISSING_BYTES).set(0);
         Self {
             peers,
             state,
@@ -69,7 +70,7 @@ impl SnapshotReceiver {
     }
 
     /// Returns a guard that prevents new transfers, or `None` if one is in progress.
-    pub(crate) fn try_lock_transfers(&self) -> Option<OwnedMutexGuard<()>> {
+    pub(crate) fn try_lock_transfers(&self) -> Option<OwnedMutexGuard<VerifiedFiles>> {
         Arc::clone(&self.transfer_lock).try_lock_owned().ok()
     }
 
@@ -85,14 +86,20 @@ impl SnapshotReceiver {
             let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
             std::mem::replace(&mut *newest, superseded.clone()).cancel();
         }
-        let _alone = self.transfer_lock.lock().await;
-        let receiving = self.download_and_install(parts, &requests);
-        let received = tokio::select! {
-            () = superseded.cancelled() => Err(Status::aborted("a newer snapshot transfer replaced this one")),
-            received = receiving => received,
-        };
+        let mut verified = self.transfer_lock.lock().await;
+        // Cancel a transfer by ending its streams, not by dropping it. Otherwise its writes or its installation could
+        // still be running when the next transfer begins.
+        let parts = parts.take_until(Box::pin(superseded.clone().cancelled_owned()));
+        let (relay, mut relayed) = mpsc::channel(1);
+        let requests = &requests;
+        let relaying = superseded.run_until_cancelled(async move {
+            while let Some(request) = relayed.recv().await
+                && requests.send(request).await.is_ok()
+            {}
+        });
+        let (received, _) = tokio::join!(self.download_and_install(parts, relay, &mut verified), relaying);
         let last = match received {
-            Ok(vote) => Ok(request_message(Wish::Installed(wire::vote_to_proto(&vote)))),
+            Ok(last) => Ok(request_message(last)),
             Err(status) if status.code() == Code::ResourceExhausted => {
                 tracing::error!(
                     error = status.message(),
@@ -102,10 +109,11 @@ impl SnapshotReceiver {
             }
             Err(status) => {
                 tracing::warn!(error = status.message(), "a snapshot transfer did not complete");
-                self.schedule_download_cleanup();
                 Err(status)
             }
         };
+        self.schedule_cleanup_unless(superseded);
+        drop(verified);
         // The sender may have disconnected.
         requests.send(last).await.ok();
     }
@@ -114,6 +122,10 @@ impl SnapshotReceiver {
     /// may have caught up from the log instead, and the files would then only waste space.
     pub(crate) fn schedule_download_cleanup(&self) {
         let resumed = self.newest.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        self.schedule_cleanup_unless(resumed);
+    }
+
+    fn schedule_cleanup_unless(&self, resumed: CancellationToken) {
         let snapshots = self.snapshots.clone();
         let transfer_lock = Arc::clone(&self.transfer_lock);
         tokio::spawn(async move {
@@ -121,9 +133,11 @@ impl SnapshotReceiver {
                 return;
             }
             let _alone = transfer_lock.lock().await;
-            if !resumed.is_cancelled()
-                && let Err(status) = run_blocking(move || snapshots.remove_partial_download()).await
-            {
+            if resumed.is_cancelled() {
+                return;
+            }
+            metrics::gauge!(SNAPSHOT_MISSING_BYTES).set(0);
+            if let Err(status) = run_blocking(move || snapshots.remove_partial_download()).await {
                 tracing::warn!(
                     error = status.message(),
                     "failed to delete an incomplete snapshot"
@@ -132,11 +146,13 @@ impl SnapshotReceiver {
         });
     }
 
+    /// Handles one offer, and returns the last message to its sender.
     async fn download_and_install(
         &self,
         mut parts: impl Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send,
-        requests: &ChunkRequestSender,
-    ) -> Result<Vote, Status> {
+        requests: ChunkRequestSender,
+        verified: &mut VerifiedFiles,
+    ) -> Result<Wish, Status> {
         let Part::Offer(offer) = receive_next_message(&mut parts).await? else {
             return Err(Status::invalid_argument(
                 "a snapshot transfer must begin with an offer",
@@ -149,7 +165,17 @@ impl SnapshotReceiver {
         let last = offer.last.map(wire::log_id_from_proto);
         let (local_vote, committed) = self.vote_and_commit_index().await?;
         if local_vote > vote || last.is_none_or(|last| last.index <= committed.0) {
-            return Ok(local_vote);
+            // The commit index already covers a snapshot that an earlier call is still installing.
+            if local_vote <= vote {
+                self.wait_for_flush_and_apply().await?;
+            }
+            return Ok(Wish::Installed(wire::vote_to_proto(&local_vote)));
+        }
+        let sender = NodeId(vote.leader_id.node_id);
+        if offer.can_hand_back
+            && let Some(previous) = self.previous_sender(sender).await?
+        {
+            return Ok(Wish::PreviousSender(previous));
         }
         if self.peers.addresses().is_empty() {
             // Record the members' addresses. If this node is removed from the cluster before it finishes joining, it
@@ -160,15 +186,34 @@ impl SnapshotReceiver {
         }
         let bytes: u64 = offer.files.iter().map(|file| file.bytes).sum();
         tracing::info!(bytes, files = offer.files.len(), "fetching a snapshot");
+        let snapshots = self.snapshots.clone();
+        run_blocking(move || snapshots.begin_download(sender)).await?;
+        verified.select_database(offer.database);
         let mut download = SnapshotDownload {
             dir: self.snapshots.downloading_dir(),
+            state_dir: self.snapshots.state_dir(),
+            verified,
             parts,
-            requests,
+            requests: &requests,
         };
         download.fetch(&offer.files).await?;
+        let vote = self.install(vote).await?;
+        Ok(Wish::Installed(wire::vote_to_proto(&vote)))
+    }
+
+    /// Returns the sender of the partial download, if that is a node other than `sender`.
+    async fn previous_sender(&self, sender: NodeId) -> Result<Option<proto::SnapshotSender>, Status> {
         let snapshots = self.snapshots.clone();
-        let arrived = run_blocking(move || snapshots.finish_download()).await?;
-        self.install(vote, arrived).await
+        run_blocking(move || {
+            let previous = snapshots
+                .partial_download_sender()
+                .filter(|previous| *previous != sender);
+            Ok(previous.map(|node| proto::SnapshotSender {
+                node: node.0,
+                bytes: snapshots.partial_download_bytes(),
+            }))
+        })
+        .await
     }
 
     /// Returns this node's vote and commit index.
@@ -196,20 +241,36 @@ impl SnapshotReceiver {
         applied.map_err(|error| Status::unavailable(error.to_string()))
     }
 
-    async fn install(&self, vote: Vote, snapshot: Snapshot) -> Result<Vote, Status> {
+    /// Blocks appends, and waits until no entry is pending.
+    async fn block_appends(&self) -> Result<RwLockWriteGuard<'_, ()>, Status> {
         // Order: wait for the pending entries twice, first while appends are still allowed and then with appends
         // blocked. The first wait keeps the second one short.
         self.wait_for_flush_and_apply().await?;
         let guard = self.append_lock.write().await;
         self.wait_for_flush_and_apply().await?;
-        let last = snapshot.meta.last_log_id;
-        let installed = self.state.raft().install_full_snapshot(vote, snapshot).await;
-        drop(guard);
-        let response = installed.map_err(|fatal| Status::unavailable(fatal.to_string()))?;
+        Ok(guard)
+    }
+
+    /// Installs the complete download, and returns this node's vote.
+    async fn install(&self, vote: Vote) -> Result<Vote, Status> {
         let snapshots = self.snapshots.clone();
-        run_blocking(move || snapshots.remove_finished_download()).await?;
-        metrics::counter!(SNAPSHOTS_INSTALLED_TOTAL).increment(1);
-        tracing::info!(index = last.map(|id| id.index), "snapshot installed");
-        Ok(response.vote)
+        let snapshot = run_blocking(move || snapshots.finish_download()).await?;
+        let last = snapshot.meta.last_log_id;
+        let response = match self.block_appends().await {
+            Ok(_guard) => {
+                let installed = self.state.raft().install_full_snapshot(vote, snapshot).await;
+                Ok(installed
+                    .map_err(|fatal| Status::unavailable(fatal.to_string()))?
+                    .vote)
+            }
+            Err(status) => Err(status),
+        };
+        // Installing removes the download. It is still there if, for example, its sender has just lost an election.
+        let snapshots = self.snapshots.clone();
+        if !run_blocking(move || snapshots.reopen_download()).await? {
+            metrics::counter!(SNAPSHOTS_INSTALLED_TOTAL).increment(1);
+            tracing::info!(index = last.map(|id| id.index), "snapshot installed");
+        }
+        response
     }
 }

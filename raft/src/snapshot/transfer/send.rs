@@ -6,27 +6,37 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use pushrail_model::ids::{LogIndex, NodeId};
+use tokio::runtime::Handle;
 use tokio::sync::mpsc;
+use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 use crate::error::{format_error_chain, io_error};
 use crate::log::seal;
+use crate::log::store::LogStore;
 use crate::metrics::SNAPSHOT_SENT_BYTES_TOTAL;
 use crate::peer::connections::{ConnectionPurpose, PeerRegistry};
 use crate::snapshot::transfer::{CHUNK_BYTES, CHUNKS_IN_FLIGHT};
-use crate::snapshot::{CheckpointDir, Snapshot, SnapshotFiles, SnapshotStore, run_blocking_io};
+use crate::snapshot::{CheckpointDir, Snapshot, SnapshotFiles, SnapshotMeta, SnapshotStore, run_blocking_io};
 use crate::types::Vote;
 use crate::wire::proto::snapshot_part::Part;
 use crate::wire::proto::snapshot_wish::Wish;
 use crate::wire::{self, proto};
 
+/// How often a transfer checks that the log still has the entries that follow its snapshot.
+const LOG_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
 /// Sends the current state to `target` and waits until it is installed. Returns the target's vote.
+///
+/// After an error, the Raft core calls this again with a newer state, and the target keeps the unchanged files.
 pub(crate) async fn send_snapshot(
     peers: &PeerRegistry,
+    log: &LogStore,
     target: NodeId,
     address: &str,
     vote: &Vote,
@@ -38,6 +48,35 @@ pub(crate) async fn send_snapshot(
     let SnapshotFiles::Local(snapshots) = snapshot.snapshot else {
         return Err(Status::internal("a received snapshot cannot be forwarded"));
     };
+    let revoked = snapshots.wait_until_revoked(snapshots.started_checkpoint_count());
+    let purged = async {
+        loop {
+            sleep(LOG_CHECK_INTERVAL).await;
+            if log.last_purged_id().is_some_and(|id| id.index > after.0) {
+                return;
+            }
+        }
+    };
+    let reason = tokio::select! {
+        biased;
+        () = revoked => "the snapshot contains erased data",
+        sent = offer_and_serve(peers, target, address, vote, snapshots.clone(), after) => return sent,
+        () = purged => "the log entries after the snapshot were purged",
+    };
+    tracing::info!(node = %target, why = reason, "continuing a transfer with a newer snapshot");
+    Err(Status::aborted(reason))
+}
+
+async fn offer_and_serve(
+    peers: &PeerRegistry,
+    target: NodeId,
+    address: &str,
+    vote: &Vote,
+    snapshots: SnapshotStore,
+    after: LogIndex,
+) -> Result<Vote, Status> {
+    let transfers = peers.snapshot_transfers();
+    let term = vote.leader_id.term;
     let (parts, outbound) = mpsc::channel(CHUNKS_IN_FLIGHT);
     let request = peers.build_request(target, ReceiverStream::new(outbound));
     let mut client = peers.client(target, address, ConnectionPurpose::Snapshot)?;
@@ -46,12 +85,8 @@ pub(crate) async fn send_snapshot(
     let offered = OutgoingSnapshot::create(snapshots)
         .await
         .map_err(|error| read_failure_status(&error))?;
-    let offer = offered
-        .build_offer(vote)
-        .map_err(|error| read_failure_status(&error))?;
-    let transfer = peers
-        .snapshot_transfers()
-        .register_transfer(target, after, offered.total_bytes());
+    let offer = offered.build_offer(vote, transfers.can_hand_back(target, term));
+    let transfer = transfers.register_transfer(target, after, offered.total_bytes());
     tracing::info!(node = %target, files = offer.files.len(), bytes = offered.total_bytes(), "sending a snapshot");
     let disconnected = || Status::unavailable("the other node stopped receiving the snapshot");
     let to_message = |part| proto::SnapshotPart { part: Some(part) };
@@ -82,6 +117,14 @@ pub(crate) async fn send_snapshot(
                 tracing::info!(node = %target, "the other node has installed the snapshot");
                 return Ok(wire::vote_from_proto(vote));
             }
+            Some(Wish::PreviousSender(sender)) => {
+                drop((source, offered, transfer));
+                tracing::info!(node = %target, sender = sender.node, bytes = sender.bytes, "the other node has a part of a previous leader's snapshot");
+                transfers
+                    .wait_for_hand_back(target, NodeId(sender.node), term, sender.bytes)
+                    .await;
+                return Err(Status::aborted("the previous sender did not take over"));
+            }
             None => {
                 return Err(Status::invalid_argument(
                     "the receiving node sent an empty snapshot request",
@@ -105,14 +148,18 @@ fn read_failure_status(error: &io::Error) -> Status {
 
 /// A checkpoint, and its files in the order in which they are offered to the receiver.
 struct OutgoingSnapshot {
-    checkpoint: CheckpointDir,
+    // This is `None` only while the snapshot is dropped.
+    checkpoint: Option<CheckpointDir>,
+    dir: PathBuf,
+    database: u64,
+    meta: SnapshotMeta,
     files: Vec<(String, u64)>,
 }
 
 impl OutgoingSnapshot {
     async fn create(snapshots: SnapshotStore) -> io::Result<Self> {
         run_blocking_io(move || {
-            let checkpoint = snapshots.create_checkpoint()?;
+            let (checkpoint, database) = snapshots.create_checkpoint_to_send()?;
             let read = || {
                 let mut files = Vec::new();
                 for entry in fs::read_dir(checkpoint.path())? {
@@ -120,21 +167,29 @@ impl OutgoingSnapshot {
                     let name = entry.file_name().to_string_lossy().into_owned();
                     files.push((name, entry.metadata()?.len()));
                 }
+                // Send the oldest files first, because they are the most likely to be part of a newer snapshot too.
+                files.sort_by_cached_key(|(name, _)| (name.find('.').unwrap_or(usize::MAX), name.clone()));
                 Ok(files)
             };
             let files = read().map_err(|error| io_error("list a snapshot's files".into(), error))?;
-            Ok(Self { checkpoint, files })
+            Ok(Self {
+                dir: checkpoint.path().to_path_buf(),
+                meta: checkpoint.read_meta()?,
+                checkpoint: Some(checkpoint),
+                database,
+                files,
+            })
         })
         .await
     }
 
-    fn build_offer(&self, vote: &Vote) -> io::Result<proto::SnapshotOffer> {
-        let meta = self.checkpoint.read_meta().map_err(io::Error::other)?;
+    fn build_offer(&self, vote: &Vote, can_hand_back: bool) -> proto::SnapshotOffer {
+        let meta = &self.meta;
         let files = self.files.iter().map(|(name, bytes)| proto::SnapshotFile {
             name: name.clone(),
             bytes: *bytes,
         });
-        Ok(proto::SnapshotOffer {
+        proto::SnapshotOffer {
             vote: Some(wire::vote_to_proto(vote)),
             last: meta.last_log_id.as_ref().map(wire::log_id_to_proto),
             files: files.collect(),
@@ -143,7 +198,9 @@ impl OutgoingSnapshot {
                 .nodes()
                 .map(|(node, addresses)| wire::member_to_proto(*node, addresses))
                 .collect(),
-        })
+            database: Some(self.database),
+            can_hand_back,
+        }
     }
 
     fn total_bytes(&self) -> u64 {
@@ -176,11 +233,21 @@ impl OutgoingSnapshot {
         read: impl FnOnce(&File) -> io::Result<T>,
     ) -> Result<T, pushrail_machine::store::StoreError> {
         let path: PathBuf = match self.files.get(file as usize) {
-            Some((name, _)) => self.checkpoint.path().join(name),
-            None => self.checkpoint.path().join(file.to_string()),
+            Some((name, _)) => self.dir.join(name),
+            None => self.dir.join(file.to_string()),
         };
         File::open(&path)
             .and_then(|file| read(&file))
             .map_err(|error| io_error(format!("read {}", path.display()), error))
+    }
+}
+
+impl Drop for OutgoingSnapshot {
+    fn drop(&mut self) {
+        // Deleting thousands of files would stall the Raft core's thread.
+        let checkpoint = self.checkpoint.take();
+        if let Ok(runtime) = Handle::try_current() {
+            runtime.spawn_blocking(move || drop(checkpoint));
+        }
     }
 }

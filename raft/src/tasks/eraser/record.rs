@@ -92,11 +92,46 @@ impl ErasureProgress {
     pub(super) fn is_pass_due(&self, now: Timestamp, within: Duration) -> bool {
         now.since(Timestamp(self.clean.time_micros)) >= Span::from_duration(within / 2)
     }
+
+    /// Returns the time until which a pass may wait for members, backups and snapshot transfers. The last eighth of
+    /// `within` is left for deleting files.
+    pub(super) fn wait_limit(&self, within: Duration) -> Timestamp {
+        Timestamp(self.clean.time_micros).plus(Span::from_duration(within / 8 * 7))
+    }
+
+    /// Returns how long ago the pending erasures should have been removed from disk. If their age is unknown, as after
+    /// a snapshot, the pass has its usual half of `within`.
+    pub(super) fn overdue_by(&self, now: Timestamp, within: Duration) -> Duration {
+        let (since, allowed) = match self.clean.time_micros {
+            0 => (self.pass.map_or(now.0, |pass| pass.started_at_micros), within / 2),
+            known => (known, within),
+        };
+        now.since(Timestamp(since)).as_duration().saturating_sub(allowed)
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn erasure_of_unknown_age_neither_waits_nor_is_late_at_once() {
+        let within = Duration::from_micros(800);
+        let mut record = ErasureProgress::default();
+        assert_eq!(record.overdue_by(Timestamp(5000), within), Duration::ZERO);
+
+        record.pass = Some(ErasurePass {
+            upto: record.clean,
+            log_offset: 3,
+            started_at_micros: 5000,
+        });
+
+        assert!(record.wait_limit(within) < Timestamp(5000));
+        assert_eq!(record.overdue_by(Timestamp(5401), within).as_micros(), 1);
+        record.clean.time_micros = 4500;
+        assert_eq!(record.wait_limit(within), Timestamp(5200));
+        assert_eq!(record.overdue_by(Timestamp(5401), within).as_micros(), 101);
+    }
 
     #[test]
     fn deadline_persists_and_corrupt_record_is_due() {

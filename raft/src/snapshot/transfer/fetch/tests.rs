@@ -31,7 +31,7 @@ async fn serve_with_corrupt_chunk(
                 })
             }
             Wish::Sum(prefix) => Part::Sum(crc32c::crc32c(&file[..usize::try_from(prefix.length).unwrap()])),
-            Wish::Kept(_) | Wish::Installed(_) => continue,
+            Wish::Kept(_) | Wish::Installed(_) | Wish::PreviousSender(_) => continue,
         };
         parts
             .send(Ok(proto::SnapshotPart { part: Some(part) }))
@@ -42,6 +42,16 @@ async fn serve_with_corrupt_chunk(
 
 /// Fetches `file` into `dir` and returns the number of chunks requested.
 async fn fetch_and_count_chunks(dir: &Path, name: &str, file: &[u8]) -> Result<u64, Status> {
+    fetch_next_to_state(dir, &dir.join("none"), &mut VerifiedFiles::default(), name, file).await
+}
+
+async fn fetch_next_to_state(
+    dir: &Path,
+    state_dir: &Path,
+    verified: &mut VerifiedFiles,
+    name: &str,
+    file: &[u8],
+) -> Result<u64, Status> {
     let (requests, requests_rx) = mpsc::channel(16);
     let (parts, sent) = mpsc::channel(16);
     let chunks = Arc::new(AtomicU64::new(0));
@@ -53,6 +63,8 @@ async fn fetch_and_count_chunks(dir: &Path, name: &str, file: &[u8]) -> Result<u
     ));
     let mut download = SnapshotDownload {
         dir: dir.to_path_buf(),
+        state_dir: state_dir.to_path_buf(),
+        verified,
         parts: ReceiverStream::new(sent),
         requests: &requests,
     };
@@ -111,5 +123,27 @@ async fn rejects_file_name_outside_directory() {
             .await
             .unwrap_err();
         assert_eq!(rejected.code(), tonic::Code::InvalidArgument, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn reuses_state_file_but_never_overwrites_it() {
+    let [dir, state] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let name = "000007.sst";
+    fs::write(state.path().join(name), "the first").unwrap();
+    let mut verified = VerifiedFiles::default();
+
+    for (database, content, expected_chunks) in [
+        (Some(1), "the first", 0),
+        (Some(2), "the other", 2),
+        (None, "the third", 2),
+        (None, "the final", 2),
+    ] {
+        verified.select_database(database);
+        let chunks = fetch_next_to_state(dir.path(), state.path(), &mut verified, name, content.as_bytes());
+
+        assert_eq!(chunks.await.unwrap(), expected_chunks, "{content}");
+        assert_eq!(fs::read_to_string(dir.path().join(name)).unwrap(), content);
+        assert_eq!(fs::read_to_string(state.path().join(name)).unwrap(), "the first");
     }
 }
