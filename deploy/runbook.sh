@@ -161,6 +161,7 @@ others_ready() {
     [ $SECONDS -lt $deadline ] || { echo "$why" >&2; stop "it is not safe to stop node $1"; }
     sleep 0.5
   done
+  grep -A1 '^warning: ' <<<"$why" >&2 || true
 }
 
 # Exits if any node is ready, because that means that a majority is running.
@@ -188,6 +189,18 @@ roll_out() {
 # put_aside N: stops a node and renames its data directory, if it has one.
 put_aside() {
   on "$1" 'systemctl stop pushrail; cd /var/lib/pushrail; [ ! -e data ] || mv -vT data "aside-$(date +%FT%T)"'
+}
+
+# empty_node N: stops a node and deletes its data, if the node is not ready and the other nodes work without it.
+empty_node() {
+  [ "$(nodes | wc -l)" -ge 3 ] || stop "the other nodes are not a majority, so node $1 must keep its data"
+  ! readiness "$1" >/dev/null || stop "node $1 is ready, so it does not need a snapshot"
+  others_ready "$1"
+  on "$1" 'systemctl stop pushrail'
+  # Only a majority can confirm this read.
+  pushrail tenants list --consistency linearizable >/dev/null
+  # Rename first, so that an interrupted run cannot leave a partial data directory.
+  on "$1" 'cd /var/lib/pushrail; rm -rf deleted; [ ! -e data ] || mv -T data deleted; rm -rf deleted'
 }
 
 # restore N FROM TO: restores the directory FROM into the directory TO, as a new cluster of only node N. Both

@@ -165,6 +165,15 @@ def damaged_data(book: Runbook) -> None:
         book.paste("Damaged data", answers="4")
 
 
+def snapshot_does_not_fit(book: Runbook) -> None:
+    title = "A snapshot does not fit"
+    assert "node 4 is ready" in fails(lambda: book.paste(title, answers="4"))
+    with book.customer.publishing():
+        book.servers[4].shell("systemctl stop pushrail; touch /var/lib/pushrail/data/old")
+        book.paste(title, answers="4")
+    assert book.servers[4].shell("find /var/lib/pushrail -maxdepth 2 -name old") == ""
+
+
 def upgrade(book: Runbook) -> None:
     with book.customer.publishing():
         book.paste("Upgrade")
@@ -314,6 +323,7 @@ SECTIONS: list[Callable[[Runbook], None]] = [
     monitor,
     renew_certificates,
     damaged_data,
+    snapshot_does_not_fit,
     upgrade,
     full_disk,
     check_the_cluster,
