@@ -33,6 +33,10 @@ struct controls {
   uint32_t state_read_delay_ms;
   uint32_t outbound;
   uint32_t connection_generation;
+  uint32_t counts_io;
+  uint64_t bytes_read;
+  uint64_t bytes_written;
+  uint64_t bytes_sent;
 };
 
 // The values of `outbound`. They must match `OutboundFault` in `src/shim.rs`.
@@ -56,7 +60,7 @@ __attribute__((constructor)) static void begin(void) {
   const char *path = getenv("JEPSEN_CONTROLS");
   int file = path ? REAL(open)(path, O_RDWR | O_CLOEXEC) : -1;
   if (file >= 0) {
-    void *page = mmap(NULL, sizeof none, PROT_READ, MAP_SHARED, file, 0);
+    void *page = mmap(NULL, sizeof none, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
     if (page != MAP_FAILED)
       controls = page;
     close(file);
@@ -153,6 +157,26 @@ OPEN(open64)
 OPENAT(openat)
 OPENAT(openat64)
 
+// Counts the result of a read, and returns it. The files in /proc have no size, and are not counted.
+static ssize_t count_read(int fd, ssize_t bytes) {
+  struct stat file;
+  if (controls->counts_io && bytes > 0 && is_file(fd, &file) && file.st_size > 0)
+    __atomic_fetch_add(&controls->bytes_read, bytes, __ATOMIC_RELAXED);
+  return bytes;
+}
+
+// Counts the result of a write to a file or a socket, and returns it.
+static ssize_t count_write(int fd, ssize_t bytes) {
+  struct stat file;
+  if (!controls->counts_io || bytes <= 0 || fd <= STDERR_FILENO || fstat(fd, &file) != 0)
+    return bytes;
+  if (S_ISREG(file.st_mode))
+    __atomic_fetch_add(&controls->bytes_written, bytes, __ATOMIC_RELAXED);
+  else if (S_ISSOCK(file.st_mode))
+    __atomic_fetch_add(&controls->bytes_sent, bytes, __ATOMIC_RELAXED);
+  return bytes;
+}
+
 static void delay_read(int fd) {
   delay(fd, "", &controls->disk_delay_ms);
   delay(fd, "/state", &controls->state_read_delay_ms);
@@ -160,15 +184,15 @@ static void delay_read(int fd) {
 
 ssize_t read(int fd, void *into, size_t bytes) {
   delay_read(fd);
-  return REAL(read)(fd, into, bytes);
+  return count_read(fd, REAL(read)(fd, into, bytes));
 }
 ssize_t pread(int fd, void *into, size_t bytes, off_t at) {
   delay_read(fd);
-  return REAL(pread)(fd, into, bytes, at);
+  return count_read(fd, REAL(pread)(fd, into, bytes, at));
 }
 ssize_t pread64(int fd, void *into, size_t bytes, off64_t at) {
   delay_read(fd);
-  return REAL(pread64)(fd, into, bytes, at);
+  return count_read(fd, REAL(pread64)(fd, into, bytes, at));
 }
 
 // Resolves each name that ends in `.test` to an address in 127.1.0.0/16. That network stands for the hosts outside the
@@ -237,10 +261,10 @@ static int is_broken(int fd) {
 }
 
 ssize_t send(int fd, const void *from, size_t bytes, int flags) {
-  return is_broken(fd) ? -1 : REAL(send)(fd, from, bytes, flags);
+  return is_broken(fd) ? -1 : count_write(fd, REAL(send)(fd, from, bytes, flags));
 }
 ssize_t sendmsg(int fd, const struct msghdr *message, int flags) {
-  return is_broken(fd) ? -1 : REAL(sendmsg)(fd, message, flags);
+  return is_broken(fd) ? -1 : count_write(fd, REAL(sendmsg)(fd, message, flags));
 }
 
 // Applies the disk's delay to a write. Then returns whether the write should fail because of a broken connection or a
@@ -257,16 +281,16 @@ static int is_refused(int fd) {
 }
 
 ssize_t write(int fd, const void *from, size_t bytes) {
-  return is_refused(fd) ? -1 : REAL(write)(fd, from, bytes);
+  return is_refused(fd) ? -1 : count_write(fd, REAL(write)(fd, from, bytes));
 }
 ssize_t writev(int fd, const struct iovec *from, int count) {
-  return is_refused(fd) ? -1 : REAL(writev)(fd, from, count);
+  return is_refused(fd) ? -1 : count_write(fd, REAL(writev)(fd, from, count));
 }
 ssize_t pwrite(int fd, const void *from, size_t bytes, off_t at) {
-  return is_refused(fd) ? -1 : REAL(pwrite)(fd, from, bytes, at);
+  return is_refused(fd) ? -1 : count_write(fd, REAL(pwrite)(fd, from, bytes, at));
 }
 ssize_t pwrite64(int fd, const void *from, size_t bytes, off64_t at) {
-  return is_refused(fd) ? -1 : REAL(pwrite64)(fd, from, bytes, at);
+  return is_refused(fd) ? -1 : count_write(fd, REAL(pwrite64)(fd, from, bytes, at));
 }
 int fallocate(int fd, int mode, off_t from, off_t bytes) {
   return is_refused(fd) ? -1 : REAL(fallocate)(fd, mode, from, bytes);

@@ -27,7 +27,11 @@ const DISK_DELAY: u64 = 20;
 const STATE_READ_DELAY: u64 = 24;
 const OUTBOUND: u64 = 28;
 const CONNECTION_GENERATION: u64 = 32;
-const CONTROLS_BYTES: u64 = 40;
+const COUNTS_IO: u64 = 36;
+const BYTES_READ: u64 = 40;
+const BYTES_WRITTEN: u64 = 48;
+const BYTES_SENT: u64 = 56;
+const CONTROLS_BYTES: u64 = 64;
 /// The size of one row in the `synced` file, which holds a file's inode number and its length at a sync.
 const ROW_BYTES: usize = 16;
 
@@ -64,6 +68,17 @@ pub struct PowerCutLoss {
     pub bytes: u64,
 }
 
+/// The bytes that all of a node's processes have moved.
+#[derive(Clone, Copy, Debug)]
+pub struct IoCounts {
+    /// The bytes read from files, whether or not they were in the page cache.
+    pub read: u64,
+    /// The bytes written to files, except the process log.
+    pub written: u64,
+    /// The bytes sent to peers, clients and receivers.
+    pub sent: u64,
+}
+
 impl FaultShim {
     /// Writes the library and its control files to `directory`. `data` is the node's data directory.
     pub fn new(directory: &Path, data: &Path) -> io::Result<Self> {
@@ -75,6 +90,7 @@ impl FaultShim {
         let open = OpenOptions::new()
             .create(true)
             .truncate(true)
+            .read(true)
             .write(true)
             .open(&controls)?;
         open.set_len(CONTROLS_BYTES)?;
@@ -105,6 +121,26 @@ impl FaultShim {
         let nanos = |length: Duration| i64::try_from(length.as_nanos()).unwrap_or(i64::MAX);
         let skew = nanos(ahead) - nanos(behind);
         self.open.write_all_at(&skew.to_le_bytes(), CLOCK)
+    }
+
+    /// Starts counting bytes, which adds a system call to each read and write.
+    pub fn count_io(&self) -> io::Result<()> {
+        self.open.write_all_at(&1_u32.to_le_bytes(), COUNTS_IO)
+    }
+
+    /// Returns the bytes moved since [`Self::count_io`] was called.
+    pub fn io_counts(&self) -> io::Result<IoCounts> {
+        let read = |offset| {
+            let mut bytes = [0; 8];
+            self.open
+                .read_exact_at(&mut bytes, offset)
+                .map(|()| u64::from_le_bytes(bytes))
+        };
+        Ok(IoCounts {
+            read: read(BYTES_READ)?,
+            written: read(BYTES_WRITTEN)?,
+            sent: read(BYTES_SENT)?,
+        })
     }
 
     /// Sets whether every fsync fails.
