@@ -10,7 +10,7 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand};
 
 use crate::checker::{CheckReport, Verdict, check_history, format_count};
-use crate::faults;
+use crate::faults::{self, steps};
 use crate::history::History;
 use crate::process;
 use crate::report;
@@ -114,7 +114,11 @@ fn run_and_check(args: RunArgs) -> Result<CheckReport, String> {
     if !workloads.iter().any(|workload| workload.name() == "publish") {
         return Err("--workload: include `publish`; without it, there are no events to check".to_owned());
     }
-    let faults = select_by_name(&args.fault, "fault", &faults::all_faults(), |item| item.name())?;
+    let mut faults = select_by_name(&args.fault, "fault", &faults::all_faults(), |item| item.name())?;
+    // This fault needs a test build and changes the nodes' settings, so `all` does not include it.
+    faults.retain(|fault| {
+        fault.name() != steps::NAME || args.fault.iter().any(|name| name.trim() == steps::NAME)
+    });
     let out = create_run_directory(args.out, seed)?;
     let options = RunOptions {
         nodes: args.nodes,
@@ -207,6 +211,9 @@ fn describe_injected_faults(history: &History) -> String {
     let mut text = String::new();
     if !injected.is_empty() {
         text.push_str(&format!("faults injected: {}\n", injected.join(", ")));
+    }
+    if history.run.faults.iter().any(|name| name == steps::NAME) {
+        text.push_str(&steps::describe_interruptions(history));
     }
     if !missed.is_empty() {
         text.push_str(&format!(

@@ -77,8 +77,13 @@ struct MemberHandle {
 
 impl Cluster {
     /// Starts `nodes` nodes and forms a cluster from them. The nodes are assigned the binaries in `programs` in
-    /// rotation.
-    pub async fn start(nodes: u64, programs: Vec<PathBuf>, env: NodeEnvironment) -> Result<Self, String> {
+    /// rotation. Their clocks are behind by `clock_behind`.
+    pub async fn start(
+        nodes: u64,
+        programs: Vec<PathBuf>,
+        env: NodeEnvironment,
+        clock_behind: Duration,
+    ) -> Result<Self, String> {
         let cluster = Self {
             programs,
             env,
@@ -91,6 +96,10 @@ impl Cluster {
                 .start_node()
                 .await
                 .map_err(|error| format!("start a node: {error}"))?;
+        }
+        if !clock_behind.is_zero() {
+            let restarted = cluster.restart_all(clock_behind).await;
+            restarted.map_err(|error| format!("restart a node: {error}"))?;
         }
         let members: Vec<_> = cluster
             .members_snapshot()
@@ -247,6 +256,26 @@ impl Cluster {
             Arc::clone(&member.node).try_lock_owned().ok()
         });
         claims.collect()
+    }
+
+    /// Locks all nodes, and waits for those that are in use.
+    pub async fn lock_all(&self) -> Vec<NodeGuard> {
+        let mut nodes = Vec::new();
+        for member in self.members_snapshot().into_values() {
+            nodes.push(member.node.lock_owned().await);
+        }
+        nodes
+    }
+
+    /// Kills all nodes, and starts them with their clocks behind by `clock_behind`.
+    pub async fn restart_all(&self, clock_behind: Duration) -> io::Result<()> {
+        let mut nodes = self.lock_all().await;
+        for node in &mut nodes {
+            node.check_unexpected_exit();
+            node.kill();
+            node.shim().set_clock(Duration::ZERO, clock_behind)?;
+        }
+        nodes.iter_mut().try_for_each(|node| node.start())
     }
 
     /// Stops tracking each node that has exited on its own, unless a fault has locked it. Returns the IDs of those that

@@ -30,6 +30,7 @@ mod restart;
 mod rolling;
 mod slow;
 mod stall;
+pub(crate) mod steps;
 mod stop;
 
 /// The timeout for a node to stop gracefully.
@@ -86,6 +87,7 @@ pub fn all_faults() -> Vec<Arc<dyn Fault>> {
         Arc::new(hostile::HostileFault),
         Arc::new(restart::RestartFault),
         Arc::new(rolling::RollingRestartFault),
+        Arc::new(steps::StepsFault::default()),
         Arc::new(stall::StallFault),
         Arc::new(slow::SlowDisksFault),
         Arc::new(latency::LatencyFault),

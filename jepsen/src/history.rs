@@ -353,6 +353,19 @@ pub struct FaultRecord {
     /// The node that could not connect to the receivers.
     #[serde(default)]
     pub no_outbound: Option<u64>,
+    /// The steps of storage maintenance during which the fault crashed a node.
+    #[serde(default)]
+    pub interrupted: Vec<(String, Crash)>,
+}
+
+/// A way to crash a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Crash {
+    /// SIGKILL.
+    Kill,
+    /// A power failure, which also loses unsynced data.
+    Power,
 }
 
 /// A period in which the test machine was short of CPU time, or its disk was slow.

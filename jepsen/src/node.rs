@@ -136,7 +136,8 @@ impl Node {
         Ok(())
     }
 
-    fn log_path(&self) -> PathBuf {
+    /// Returns the path of the process log.
+    pub fn log_path(&self) -> PathBuf {
         self.directory.join("log")
     }
 

@@ -14,7 +14,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::cluster::Cluster;
 use crate::context::{RunContext, print_progress};
-use crate::faults::{Fault, FaultError, lasting};
+use crate::faults::{Fault, FaultError, lasting, steps};
 use crate::final_state;
 use crate::history::{HistoryRecord, LeaderChange, RunParameters, SettleRecord};
 use crate::node::NodeEnvironment;
@@ -61,6 +61,12 @@ pub struct RunOptions {
     pub binaries: Vec<String>,
     /// An empty directory for the history.
     pub out: PathBuf,
+}
+
+impl RunOptions {
+    fn has_fault(&self, name: &str) -> bool {
+        self.faults.iter().any(|fault| fault.name() == name)
+    }
 }
 
 /// Performs a run. Returns an error if it produced no history that can be checked.
@@ -157,16 +163,29 @@ async fn set_up(options: &RunOptions, recorder: &HistoryRecorder) -> Result<RunC
     let network = Arc::new(SimulatedNetwork::with_proxies(&[]).await);
     let env = NodeEnvironment {
         directory: nodes,
-        settings: node_settings(options.programs.len() > 1),
+        settings: node_settings(options),
         network: Arc::clone(&network),
         recorder: recorder.clone(),
     };
-    let cluster = Cluster::start(options.nodes, options.programs.clone(), env).await?;
+    let age = options
+        .has_fault(steps::NAME)
+        .then_some(steps::events::OLD_ERA_AGE);
+    let cluster = Cluster::start(
+        options.nodes,
+        options.programs.clone(),
+        env,
+        age.unwrap_or_default(),
+    )
+    .await?;
+    if age.is_some() {
+        let created = steps::events::create_old_era(&cluster).await;
+        created.map_err(|(FaultError::TimedOut(reason) | FaultError::Machine(reason))| reason)?;
+    }
     let names = Arc::new(move |pid| network.node_for_pid(pid));
     let receiver = Receiver::start(recorder.clone(), names).await;
     let mut receiver = receiver.map_err(|error: io::Error| format!("start the receivers: {error}"))?;
     // Other runs use one host, because more hosts need more connections, and each costs the receiver a scan of `/proc`.
-    if options.faults.iter().any(|fault| fault.name() == "outbound") {
+    if options.has_fault("outbound") {
         receiver.use_host_names();
     }
     let context = RunContext::new(
@@ -183,14 +202,17 @@ async fn set_up(options: &RunOptions, recorder: &HistoryRecorder) -> Result<RunC
 }
 
 /// Returns the nodes' configuration. If all nodes run the same version, the Raft log is limited to few entries, so that
-/// it is purged constantly and a node that was offline needs a snapshot to catch up.
-fn node_settings(two_versions: bool) -> Vec<(String, String)> {
+/// it is purged constantly and a node that was offline needs a snapshot to catch up. The `steps` fault needs the
+/// log to be kept instead.
+fn node_settings(options: &RunOptions) -> Vec<(String, String)> {
     let mut settings = vec![
         ("PUSHRAIL_DELIVERY__ALLOWED_NETWORKS", "127.0.0.0/8"),
         ("PUSHRAIL_DELIVERY__CONNECT_TIMEOUT", "1s"),
         ("PUSHRAIL_DELIVERY__ATTEMPT_TIMEOUT", "3s"),
     ];
-    if !two_versions {
+    if options.has_fault(steps::NAME) {
+        settings.extend(steps::SETTINGS);
+    } else if options.programs.len() == 1 {
         settings.push(("PUSHRAIL_RAFT__LOG_ENTRIES_MAX", "2000"));
     }
     let owned = settings

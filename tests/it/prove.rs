@@ -42,7 +42,22 @@ fn hostile_traffic_causes_no_crash_or_loss() {
     assert_suite_passes(&["--fault=hostile", "--time=5s", "--rate=50"]);
 }
 
-fn assert_suite_passes(args: &[&str]) {
+#[test]
+fn guarantees_hold_when_maintenance_is_interrupted() {
+    let summary = assert_suite_passes(&["--fault=steps", "--time=3s", "--rate=20"]);
+
+    // These steps recur, so even a starved machine cannot miss them.
+    for step in ["starting an era", "sealing an era", "comparing a slice"] {
+        let line = summary.lines().find(|line| line.contains(step));
+        assert!(
+            line.is_some_and(|line| !line.ends_with("kill 0, power 0")),
+            "{summary}"
+        );
+    }
+}
+
+/// Returns the summary of the run.
+fn assert_suite_passes(args: &[&str]) -> String {
     let (output, out) = run_jepsen(&pushrail_binary(), args, &[]);
 
     let stdout = String::from_utf8_lossy(&output.stdout);
@@ -65,6 +80,7 @@ fn assert_suite_passes(args: &[&str]) {
         stdout.contains("kept    A cluster restored from a backup"),
         "{stdout}"
     );
+    stdout.into_owned()
 }
 
 /// Checks that the suite notices if a restored cluster starts delivering too early. To cause that, a wrapper script

@@ -48,7 +48,7 @@ pub struct NodeFlags {
 }
 
 /// Environment variables that start with `PUSHRAIL_` but do not set a configuration key.
-const OTHER_VARIABLES: [&str; 12] = [
+const OTHER_VARIABLES: [&str; 13] = [
     "PUSHRAIL_CONFIG",
     "PUSHRAIL_SERVER",
     "PUSHRAIL_TENANT",
@@ -59,6 +59,8 @@ const OTHER_VARIABLES: [&str; 12] = [
     "PUSHRAIL_PROFILE",
     "PUSHRAIL_URL",
     "PUSHRAIL_HTTP_SERVERS",
+    // Only test builds read this variable.
+    "PUSHRAIL_FAULTY_ERA_SECONDS",
     // Container images set the following variables.
     "PUSHRAIL_VERSION",
     "PUSHRAIL_HOME",
