@@ -1,0 +1,117 @@
+//! Fills one node with events, and measures it beside a node with a tenth of them and an empty one. The nodes use real
+//! disks and default sizes.
+
+use std::time::Instant;
+
+use harness::response_script::{ResponseScript, ScriptedResponse};
+
+use crate::nodes::{MEASURED, Nodes};
+use crate::report::{Report, format_number};
+use crate::requirements::{Finding, compare_timings};
+use crate::timings::{self, Timings};
+use crate::workload::Workload;
+use crate::{MIB, Options};
+
+const TENANTS: usize = 200;
+/// The most events that are published before their deliveries are awaited. The receiver keeps them in memory.
+const ROUND_EVENTS: usize = 30_000;
+
+struct FilledNode {
+    nodes: Nodes,
+    workload: Workload,
+}
+
+pub(crate) async fn run(options: &Options, events: u32, report: &mut Report) -> Vec<Finding> {
+    let events = events as usize;
+    let mut filled = Vec::new();
+    // The tenth has the same daily volume for a tenth of the days, so it also has fewer eras.
+    let days = options.retention;
+    for (name, events, days) in [
+        ("empty", 0, 1),
+        ("tenth", events / 10, days.div_ceil(10)),
+        ("full", events, days),
+    ] {
+        filled.push(FilledNode::fill(options, name, events, days).await);
+    }
+    // Order: measure after all fills, so that the machine is in the same condition for each node.
+    let mut results = Vec::new();
+    for node in &mut filled {
+        results.push(node.measure(ROUND_EVENTS.min(events / 10)).await);
+    }
+    let (times, resources): (Vec<_>, Vec<_>) = results.into_iter().unzip();
+    for (title, columns) in [("measurement", &resources), ("time (ms)", &times)] {
+        report.start_table([title, "empty", "tenth", "full"]);
+        for (row, (name, _)) in columns[0].iter().enumerate() {
+            let values = columns.iter().map(|column| format_number(Some(column[row].1)));
+            report.add_row([(*name).to_owned()].into_iter().chain(values));
+        }
+    }
+    compare_timings(&times[1], &times[2])
+}
+
+impl FilledNode {
+    /// Fills a new node, and leaves it stopped.
+    async fn fill(options: &Options, name: &str, events: usize, days: u32) -> Self {
+        let mut nodes = Nodes::new(options, name, 1).await;
+        nodes.form_cluster().await;
+        let mut workload = Workload::create(&nodes.api(), TENANTS, options.retention).await;
+        // A few deliveries fail, so that the searches for failures have results.
+        let script = ResponseScript::from_fn(|seen| {
+            ScriptedResponse::status(if seen.for_path % 100 == 99 { 400 } else { 200 })
+        });
+        for endpoint in &workload.endpoints {
+            workload.receiver.set_script(&endpoint.path, script.clone());
+        }
+        nodes.stop().await;
+        for day in 1..=days {
+            let started_at = Instant::now();
+            let yesterday = nodes.files();
+            nodes.set_clocks(day, 1.0);
+            nodes.start(&[MEASURED]).await;
+            let target = events * day as usize / days as usize;
+            while workload.published < target {
+                workload
+                    .publish_batches(&nodes.api(), ROUND_EVENTS.min(target - workload.published))
+                    .await;
+            }
+            nodes.wait_until_sealed(&yesterday).await;
+            nodes
+                .wait_for_all("rocksdb_background_jobs", |jobs| jobs == 0.0)
+                .await;
+            println!(
+                "{name}, day {day}: {target} events, {:.0} MiB of disk, {:.0} MiB of memory, {:.0?}",
+                nodes.files().bytes() / MIB,
+                nodes.memory_bytes() / MIB,
+                started_at.elapsed()
+            );
+            nodes.stop().await;
+        }
+        Self { nodes, workload }
+    }
+
+    /// Returns the node's timings, and its other measurements. Each throughput is measured with `events` more events.
+    async fn measure(&mut self, events: usize) -> (Timings, Vec<(&'static str, f64)>) {
+        let Self { nodes, workload } = self;
+        let mut resources = vec![
+            ("events", workload.published as f64),
+            ("files", nodes.files().count()),
+            ("disk (MiB)", nodes.files().bytes() / MIB),
+            ("state (MiB)", nodes.files().into_state().bytes() / MIB),
+        ];
+        nodes.start(&[MEASURED]).await;
+        let mut times = vec![timings::start_up(nodes, MEASURED).await];
+        nodes.cluster.wait_until_ready().await;
+        resources.push(("memory after start-up (MiB)", nodes.memory_bytes() / MIB));
+        times.extend(timings::searches(nodes, workload).await);
+        let rate = |started_at: Instant| events as f64 / started_at.elapsed().as_secs_f64();
+        let started_at = Instant::now();
+        workload.publish(&nodes.api(), events).await;
+        resources.push(("deliveries per second, single publishes", rate(started_at)));
+        let started_at = Instant::now();
+        workload.publish_batches(&nodes.api(), events).await;
+        resources.push(("deliveries per second, batches", rate(started_at)));
+        resources.push(("memory after the load (MiB)", nodes.memory_bytes() / MIB));
+        nodes.stop().await;
+        (times, resources)
+    }
+}

@@ -1,0 +1,109 @@
+//! Measures start-up, failover and searches. Each result is a median, in milliseconds.
+
+use std::time::{Duration, Instant};
+
+use harness::api_client::{linearizable, local_consistency};
+use harness::http;
+
+use crate::TIMEOUT;
+use crate::nodes::{MEASURED, Nodes, read_state};
+use crate::workload::{DESTINATION, EVENT_TYPE, Workload, idempotency_key};
+
+/// The number of samples. Election timeouts are random, and a search is cheap to repeat.
+const RESTARTS: usize = 5;
+const SEARCHES: usize = 21;
+
+pub(crate) type Timings = Vec<(&'static str, f64)>;
+
+/// Measures the time from starting a stopped node until it serves its state.
+pub(crate) async fn start_up(nodes: &mut Nodes, id: u64) -> (&'static str, f64) {
+    let mut samples = Vec::new();
+    for _ in 0..RESTARTS {
+        nodes.cluster.node(id).terminate(TIMEOUT).await;
+        nodes.cluster.restart(id);
+        samples.push(time_until(async || read_state(nodes.cluster.api(id), local_consistency()).await).await);
+        nodes.wait_for_catch_up().await;
+    }
+    ("start-up", median(samples))
+}
+
+/// Measures the time from killing the leader until another node serves the latest state, which needs a new leader that
+/// has committed an entry.
+pub(crate) async fn failover(nodes: &mut Nodes) -> (&'static str, f64) {
+    let mut samples = Vec::new();
+    for _ in 0..RESTARTS {
+        nodes.cluster.wait_until_ready().await;
+        let leader = nodes.cluster.leader().await;
+        nodes.cluster.kill(leader);
+        let api = nodes.cluster.api(nodes.cluster.running_nodes()[0]);
+        samples.push(time_until(async || read_state(api.clone(), linearizable()).await).await);
+        nodes.start(&[leader]).await;
+    }
+    ("failover", median(samples))
+}
+
+/// Measures the first page of each search. The samples use different tenants, so that they do not hit the same cached
+/// rows. No event may have expired yet.
+pub(crate) async fn searches(nodes: &mut Nodes, workload: &Workload) -> Timings {
+    let address = nodes.cluster.node(MEASURED).http_address();
+    let client = http::client().build().unwrap();
+    let mut timings = Vec::new();
+    for (search, (name, _)) in search_paths(0).into_iter().enumerate() {
+        let mut samples = Vec::new();
+        for sample in 0..SEARCHES {
+            let number = workload.published / 2 + search * SEARCHES + sample;
+            let tenant = &workload.endpoint(number).tenant;
+            let url = format!(
+                "http://{address}/v1/tenants/{tenant}/{}",
+                search_paths(number)[search].1
+            );
+            let started_at = Instant::now();
+            let (status, body) = http::send(client.get(&url)).await.unwrap();
+            samples.push(started_at.elapsed());
+            assert_eq!(status, 200, "{url}: {body}");
+        }
+        timings.push((name, median(samples)));
+    }
+    timings
+}
+
+/// Returns the name and path of each search. Those for one event look for the event with this number.
+fn search_paths(number: usize) -> Vec<(&'static str, String)> {
+    vec![
+        ("newest events", "events".to_owned()),
+        ("oldest events", "events?order=oldest_first".to_owned()),
+        ("events by type", format!("events?query={EVENT_TYPE}")),
+        ("events by attribute", format!("events?query=order%3D{number}")),
+        (
+            "events by idempotency key",
+            format!("events?idempotency_key={}", idempotency_key(number)),
+        ),
+        ("events by text (scan)", format!("events?query={number}")),
+        ("failed events (scan)", "events?outcome=failed".to_owned()),
+        ("unrouted events", "events?outcome=unrouted".to_owned()),
+        ("deliveries", "deliveries".to_owned()),
+        ("attempts", "attempts".to_owned()),
+        (
+            "attempts by destination",
+            format!("attempts?destination={DESTINATION}"),
+        ),
+        ("failed attempts", "attempts?outcome=failed".to_owned()),
+        ("dead letters", "dead-letters".to_owned()),
+    ]
+}
+
+/// Polls at a constant interval, because the growing delays of `eventually` would distort the time.
+async fn time_until(probe: impl AsyncFn() -> Result<(), String>) -> Duration {
+    let started_at = Instant::now();
+    let mut interval = tokio::time::interval(Duration::from_millis(5));
+    while let Err(error) = probe().await {
+        assert!(started_at.elapsed() < TIMEOUT, "{error}");
+        interval.tick().await;
+    }
+    started_at.elapsed()
+}
+
+fn median(mut samples: Vec<Duration>) -> f64 {
+    samples.sort_unstable();
+    samples[samples.len() / 2].as_secs_f64() * 1000.0
+}
