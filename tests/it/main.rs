@@ -30,6 +30,7 @@ mod doctor;
 mod drafts;
 mod drain;
 mod drivers;
+mod eras;
 mod erasure;
 mod escapes;
 mod event_types;
