@@ -133,9 +133,11 @@ impl ReplicaComponents {
         let opened = {
             let config = config.clone();
             let hints = hints.clone();
-            core.spawn_blocking(move || NodeStores::open(&config.data_dir, config.node, config.scrub, config.store, hints))
-                .await
-                .map_err(|error| StartError::Core(error.to_string()))??
+            core.spawn_blocking(move || {
+                NodeStores::open(&config.data_dir, config.node, config.scrub, config.store, hints)
+            })
+            .await
+            .map_err(|error| StartError::Core(error.to_string()))??
         };
         let boot = opened.dir.boot_number();
         let peers = PeerRegistry::new(config.node, boot, Arc::clone(&config.filter));

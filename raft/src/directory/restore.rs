@@ -56,18 +56,24 @@ impl ClusterRestore {
         for part in survivor.required_paths() {
             copy_into(&part, &copy).map_err(failed)?;
         }
-        let stores = NodeStores::open(&copy, survivor.node(), ScrubPolicy::Never, RocksOptions::default(), HintSender::default())
-            .map_err(|error| {
-                let StartError::Damaged { reason, .. } = error else {
-                    return error;
-                };
-                // Report the file's path in the stopped node's directory, because the copy made for the restore is
-                // about to be removed.
-                StartError::Damaged {
-                    path: root.to_path_buf(),
-                    reason: reason.replace(&*copy.to_string_lossy(), &root.to_string_lossy()),
-                }
-            })?;
+        let stores = NodeStores::open(
+            &copy,
+            survivor.node(),
+            ScrubPolicy::Never,
+            RocksOptions::default(),
+            HintSender::default(),
+        )
+        .map_err(|error| {
+            let StartError::Damaged { reason, .. } = error else {
+                return error;
+            };
+            // Report the file's path in the stopped node's directory, because the copy made for the restore is
+            // about to be removed.
+            StartError::Damaged {
+                path: root.to_path_buf(),
+                reason: reason.replace(&*copy.to_string_lossy(), &root.to_string_lossy()),
+            }
+        })?;
         let end = stores.log.extent().end;
         loop {
             let next = stores

@@ -101,7 +101,10 @@ impl RaftLogReader<TypeConfig> for LogStore {
             end,
         };
         stream::try_unfold(cursor, |mut cursor| async move {
-            Ok(cursor.next().await?.map(|entry| (omit_large_payload(entry), cursor)))
+            Ok(cursor
+                .next()
+                .await?
+                .map(|entry| (omit_large_payload(entry), cursor)))
         })
     }
 }

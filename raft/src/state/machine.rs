@@ -79,7 +79,10 @@ impl StateMachine {
 
     /// Sets the log from which large entries are read when they are applied.
     pub(crate) fn with_log(self, log: LogStore) -> Self {
-        Self { log: Some(log), ..self }
+        Self {
+            log: Some(log),
+            ..self
+        }
     }
 
     /// Returns the snapshot manager, for sending and receiving snapshots.

@@ -65,6 +65,11 @@ impl DiskEraser {
         let path = self.progress_file_path();
         let mut saved = ErasureProgress::load(&path);
         let mut record = saved;
+        // Older versions did not record their rewrites for the receivers of snapshots.
+        let (dir, kind, clean) = (path.with_file_name(""), self.kind, record.clean.index);
+        if rewritten::load(&dir, kind) < clean {
+            save_or_warn(move || rewritten::save(&dir, kind, clean)).await;
+        }
         loop {
             let (last, now) = self.last_erasure_position()?;
             // Order: read first, then check that no snapshot has replaced the database. This proves that the read came

@@ -30,6 +30,7 @@ pub struct Era {
 }
 
 /// A store's eras.
+#[derive(Default)]
 pub(crate) struct EraList {
     /// The eras, oldest first. Commits and all operations that flush hold the read lock, because a flush that missed a
     /// new family would not be atomic. Nothing ever waits for the write lock, so read locks can nest.
@@ -39,18 +40,18 @@ pub(crate) struct EraList {
 }
 
 impl EraList {
-    /// Reads the eras of the database in `path`. If that fails, the database is new, or opening it reports the error.
-    pub(crate) fn load(path: &Path) -> Self {
-        let names = Database::list_cf(&Options::default(), path).unwrap_or_default();
+    /// Reads the eras of the database in `path`.
+    pub(crate) fn load(path: &Path) -> Result<Self, rocksdb::Error> {
+        let names = Database::list_cf(&Options::default(), path)?;
         let mut eras: Vec<_> = names
             .iter()
             .filter_map(|name| TableFamily::from_name(name)?.era())
             .collect();
         eras.sort();
-        Self {
+        Ok(Self {
             eras: RwLock::new(eras.into()),
             today: AtomicU64::new(0),
-        }
+        })
     }
 
     /// Returns the eras, which stay unchanged until the result is dropped.

@@ -22,7 +22,7 @@ pub struct GarbageEstimate {
     pub file_bytes: u64,
     /// The fraction of those bytes that a compaction would free.
     pub share: f64,
-    /// The bytes that were scanned for this estimate.
+    /// The bytes that were scanned for this estimate. The scattered reads of a sample count as one file.
     pub read_bytes: u64,
 }
 
@@ -32,7 +32,10 @@ impl RocksStore {
         let sequence = self.last_commit_sequence();
         let file_bytes = self.sst_file_bytes(family)?;
         let (share, read_bytes) = if file_bytes > MEASURED_FILES_MAX * self.shared().options.file_bytes {
-            (self.sample_deleted_share(family)?, 0)
+            (
+                self.sample_deleted_share(family)?,
+                self.shared().options.file_bytes,
+            )
         } else {
             self.flush_unless_cancelled()?;
             if self.blob_file_bytes(family)? > 0 {

@@ -131,6 +131,7 @@ impl RocksStore {
             if has_blobs && self.blob_file_bytes(step.family)? > 0 {
                 self.move_blobs(step.family, 1.0)?;
             }
+            self.reset_options_if_finished(step.family)?;
             let after = self.file_sizes(step.family)?;
             let is_replaced =
                 |name: &&String| !after.contains_key(*name) || (has_blobs && name.ends_with("blob"));

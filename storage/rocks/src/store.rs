@@ -90,7 +90,8 @@ impl RocksStore {
         let shared = SharedResources::new(options);
         let mut database = layout::database_options(&shared);
         change(&mut database);
-        let eras = EraList::load(path);
+        // If this fails, the database is new, or RocksDB refuses to open it without all of its families.
+        let eras = EraList::load(path).unwrap_or_default();
         let families = layout::family_descriptors(&shared, &eras.lock());
         let db = Database::open_cf_descriptors(&database, path, families).map_err(store_error_mapper(
             format!("open the state in {}", path.display()),
@@ -104,17 +105,15 @@ impl RocksStore {
     /// Opens an existing database read-only, such as a checkpoint.
     pub fn open_read_only(path: &Path, options: &RocksOptions) -> Result<Self, StoreError> {
         let shared = SharedResources::new(options);
-        let eras = EraList::load(path);
+        let operation = format!("open the state in {} for reading", path.display());
+        let eras = EraList::load(path).map_err(store_error_mapper(&operation))?;
         let db = Database::open_cf_descriptors_read_only(
             &layout::with_open_file_limit(),
             path,
             layout::family_descriptors(&shared, &eras.lock()),
             false,
         )
-        .map_err(store_error_mapper(format!(
-            "open the state in {} for reading",
-            path.display()
-        )))?;
+        .map_err(store_error_mapper(operation))?;
         Ok(Self::from_db(db, shared, eras))
     }
 

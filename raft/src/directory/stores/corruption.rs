@@ -28,9 +28,16 @@ type StateRows = BTreeMap<(String, Vec<u8>), Vec<u8>>;
 
 fn open_stores(root: &Path, node: u64) -> Result<NodeStores, StartError> {
     let hints = HintSender::default();
-    NodeStores::open_with(root, NodeId(node), ScrubPolicy::Never, RocksOptions::default(), hints, |log| {
-        log.chunk_bytes = 64 * 1024;
-    })
+    NodeStores::open_with(
+        root,
+        NodeId(node),
+        ScrubPolicy::Never,
+        RocksOptions::default(),
+        hints,
+        |log| {
+            log.chunk_bytes = 64 * 1024;
+        },
+    )
 }
 
 fn log_id_at(index: u64) -> LogId {

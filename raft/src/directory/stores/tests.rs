@@ -50,7 +50,13 @@ async fn state_from_later_term_than_log_is_rebuilt() {
 }
 
 pub(super) fn open_stores(root: &Path) -> Result<NodeStores, StartError> {
-    NodeStores::open(root, NODE, ScrubPolicy::Never, RocksOptions::default(), HintSender::default())
+    NodeStores::open(
+        root,
+        NODE,
+        ScrubPolicy::Never,
+        RocksOptions::default(),
+        HintSender::default(),
+    )
 }
 
 pub(super) fn open_error_message(root: &Path) -> String {

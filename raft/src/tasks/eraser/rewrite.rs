@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::disk;
 use crate::metrics::ERASURE_REWRITTEN_BYTES_TOTAL;
+use crate::snapshot::rewritten;
 use crate::supervisor::run_blocking;
-use crate::tasks::eraser::record::ErasureProgress;
 use crate::tasks::eraser::{DiskEraser, RETRY_MIN};
 
 impl DiskEraser {
@@ -46,7 +46,7 @@ impl DiskEraser {
         if self.kind == ErasureKind::Keys || query::data_format(store)? < FORMAT_V4 {
             return Ok((store.plan_table_rewrite(self.kind.tables())?, None));
         }
-        let clean = ErasureProgress::load(&self.progress_file_path()).clean.index;
+        let clean = rewritten::load(&store.path(), self.kind);
         let last = erasure::last_erasure(store, self.kind)?.map_or(0, |last| last.index.0);
         Ok((store.plan_erasure(clean, last)?, Some(last)))
     }

@@ -220,7 +220,7 @@ fn expiring_era_is_not_rewritten_and_outlives_its_views() {
 
     let garbage = store.estimate_garbage(oldest).unwrap();
     assert!(
-        (0.25..0.75).contains(&garbage.share) && garbage.read_bytes == 0,
+        (0.25..0.75).contains(&garbage.share) && garbage.read_bytes < garbage.file_bytes / 8,
         "{garbage:?}"
     );
     let view = store.view();
