@@ -387,7 +387,11 @@ impl Config {
             ),
         };
         let state = StateConfig {
- memory_bytes: keys.read_or_default("state.memory_bytes", "128MiB", parsers::size_in_range(4 << 20, 1 << 40)),
+            memory_bytes: keys.read_or_default(
+                "state.memory_bytes",
+                "128MiB",
+                parsers::size_in_range(4 << 20, 1 << 40),
+            ),
             scrub_bytes_per_second: keys.read_or_default(
                 "state.scrub_bytes_per_second",
                 "auto",
