@@ -103,7 +103,8 @@ impl Measurements {
             (
                 "days of data scrubbed without finishing a round",
                 ratio(scrubbed, daily_rows),
-                Some(retention + 2.0),
+                // A round also reads rows that are added while it runs.
+                Some(2.0 * retention + 1.0),
             ),
             (
                 "bytes written to event files per byte of events",
