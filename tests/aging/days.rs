@@ -98,6 +98,8 @@ impl<'a> Simulation<'a> {
         }
         nodes.cluster.faults(MEASURED).count_io().unwrap();
         nodes.configure("disk.reserve=1MiB");
+        // Nodes that stop together would otherwise wait several seconds for each other.
+        nodes.configure("shutdown.limit=1s");
         // At this rate, a round of the scrub spans several restarts.
         let rate = f64::from(options.events_per_day) * ROW_BYTES_PER_EVENT / 6.0;
         nodes.configure(&format!("state.scrub_bytes_per_second={rate:.0}B"));
