@@ -3,9 +3,10 @@
 use pushrail_machine::store::{StoreError, WriteOp};
 use rocksdb::WriteBatch;
 
+use crate::database::{Database, FamilyHandle};
 use crate::era::{self, Era};
 use crate::error::read_error_mapper;
-use crate::layout::{Database, FamilyHandle, META, TableFamily, family_and_prefix};
+use crate::layout::{META, TableFamily, family_and_prefix};
 use crate::rewrite::RewriteStep;
 use crate::store::MetadataRows;
 use crate::view::{prefixed_key, read_options};
@@ -20,12 +21,12 @@ pub(crate) fn build_batch(
     meta: &MetadataRows,
 ) -> Result<WriteBatch, StoreError> {
     let mut batch = WriteBatch::default();
-    let config = TableFamily::Config.expect_handle(db);
+    let config = db.expect_handle(TableFamily::Config);
     // Changes are sorted by table, so most of them use the same family as the one before.
     let mut last = (TableFamily::Config, FamilyHandle::clone(&config));
     let mut handle = |family: TableFamily| {
         if last.0 != family {
-            last = (family, family.expect_handle(db));
+            last = (family, db.expect_handle(family));
         }
         FamilyHandle::clone(&last.1)
     };

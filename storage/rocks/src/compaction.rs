@@ -124,7 +124,7 @@ impl RocksStore {
     ) -> Result<(), StoreError> {
         // RocksDB starts with a flush.
         let _eras = self.era_list().lock();
-        let Some(handle) = family.handle(self.db()) else {
+        let Some(handle) = self.db().handle(family) else {
             return Ok(());
         };
         let mut options = CompactOptions::default();
@@ -144,7 +144,7 @@ impl RocksStore {
         options: &[(&str, &str)],
     ) -> Result<(), StoreError> {
         let _eras = self.era_list().lock();
-        let Some(handle) = family.handle(self.db()) else {
+        let Some(handle) = self.db().handle(family) else {
             return Ok(());
         };
         self.db()

@@ -13,8 +13,9 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use pushrail_machine::store::{StoreError, StoreReader, Table, WriteOp};
 use rocksdb::{Options, properties};
 
+use crate::database::RocksDb;
 use crate::error::store_error_mapper;
-use crate::layout::{self, Database, LEVEL0_FILES, TableFamily, family_and_prefix};
+use crate::layout::{self, LEVEL0_FILES, TableFamily, family_and_prefix};
 use crate::store::RocksStore;
 
 /// Eras grow by a day for each this many eras in the store, because a scan may need one seek per era.
@@ -42,7 +43,7 @@ pub(crate) struct EraList {
 impl EraList {
     /// Reads the eras of the database in `path`.
     pub(crate) fn load(path: &Path) -> Result<Self, rocksdb::Error> {
-        let names = Database::list_cf(&Options::default(), path)?;
+        let names = RocksDb::list_cf(&Options::default(), path)?;
         let mut eras: Vec<_> = names
             .iter()
             .filter_map(|name| TableFamily::from_name(name)?.era())
@@ -164,7 +165,7 @@ impl RocksStore {
         let family = TableFamily::Era(era);
         tracing::info!(era = %family.name(), "starting an era");
         self.db()
-            .create_cf(family.name(), &layout::family_options(family, self.shared()))
+            .create_family(family, &layout::family_options(family, self.shared()))
             .map_err(store_error_mapper("create a column family in the state"))?;
         *eras = eras.iter().copied().chain([era]).collect();
         Ok(())
@@ -223,7 +224,7 @@ impl RocksStore {
             {
                 tracing::info!(era = %family.name(), "dropping an era");
                 self.db()
-                    .drop_cf(&family.name())
+                    .drop_family(family)
                     .map_err(store_error_mapper("drop a column family of the state"))?;
                 *eras = eras
                     .iter()

@@ -70,7 +70,7 @@ impl RocksStore {
     }
 
     fn text_property(&self, family: TableFamily, name: &properties::PropName) -> Result<String, StoreError> {
-        let Some(handle) = family.handle(self.db()) else {
+        let Some(handle) = self.db().handle(family) else {
             return Ok(String::new());
         };
         let text = self.db().property_value_cf(&handle, name);

@@ -56,7 +56,7 @@ impl RocksStore {
     /// Returns the share of the files in the lowest level whose first and last rows are deleted. Files end at a certain
     /// size, so those rows are spread evenly over the family's bytes.
     fn sample_deleted_share(&self, family: TableFamily) -> Result<f64, StoreError> {
-        let Some(handle) = family.handle(self.db()) else {
+        let Some(handle) = self.db().handle(family) else {
             return Ok(0.0);
         };
         let name = family.name();
@@ -86,7 +86,7 @@ impl RocksStore {
         limit: u64,
         value_bytes: impl Fn(&[u8]) -> usize,
     ) -> Result<u64, StoreError> {
-        let Some(handle) = family.handle(self.db()) else {
+        let Some(handle) = self.db().handle(family) else {
             return Ok(0);
         };
         let mut options = read_options();

@@ -4,21 +4,15 @@
 //! the table. The prefixes are stored on disk, so they must never change.
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
 use pushrail_machine::store::Table;
 use rocksdb::{
-    BlockBasedIndexType, BlockBasedOptions, BoundColumnFamily, Cache, ColumnFamilyDescriptor,
-    DBCompressionType, DBWithThreadMode, LogLevel, LruCacheOptions, MultiThreaded, Options,
-    WriteBufferManager,
+    BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, LogLevel,
+    LruCacheOptions, Options, WriteBufferManager,
 };
 use rustix::process::{Resource, getrlimit};
 
 use crate::era::Era;
-
-/// A database whose column families can change while it is open.
-pub(crate) type Database = DBWithThreadMode<MultiThreaded>;
-pub(crate) type FamilyHandle<'a> = Arc<BoundColumnFamily<'a>>;
 
 /// The number of levels in a column family, which is RocksDB's default.
 pub(crate) const LEVELS: usize = 7;
@@ -120,16 +114,6 @@ impl TableFamily {
         } else {
             None
         }
-    }
-
-    /// Returns RocksDB's handle, or `None` for an era that has been dropped.
-    pub(crate) fn handle(self, db: &Database) -> Option<FamilyHandle<'_>> {
-        db.cf_handle(&self.name())
-    }
-
-    /// Returns the handle of an original family, or of an era while the list of eras is locked.
-    pub(crate) fn expect_handle(self, db: &Database) -> FamilyHandle<'_> {
-        self.handle(db).expect("the family is not dropped")
     }
 }
 

@@ -7,6 +7,7 @@ mod cache;
 mod checkpoint;
 mod commit;
 mod compaction;
+mod database;
 mod era;
 mod error;
 mod files;

@@ -167,7 +167,7 @@ impl RocksStore {
     fn push_step(&self, steps: &mut Vec<RewriteStep>, step: RewriteStep, always_join: bool) {
         let is_near = |last: &RewriteStep| {
             step.start <= last.end
-                || step.family.handle(self.db()).is_none_or(|handle| {
+                || self.db().handle(step.family).is_none_or(|handle| {
                     let gap = [Range::new(&last.end, &step.start)];
                     self.db().get_approximate_sizes_cf(&handle, &gap)[0]
                         < self.shared().options.file_bytes / 2
@@ -191,7 +191,7 @@ impl RocksStore {
         end: Vec<u8>,
         mut should_delete: impl FnMut(RewriteStep, u64) -> bool,
     ) -> Result<(), StoreError> {
-        let config = TableFamily::Config.expect_handle(self.db());
+        let config = self.db().expect_handle(TableFamily::Config);
         let mut options = read_options();
         options.set_iterate_upper_bound(end);
         let mut rows = self.db().raw_iterator_cf_opt(&config, options);

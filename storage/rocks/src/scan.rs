@@ -5,12 +5,13 @@ use std::ops::ControlFlow;
 use pushrail_machine::store::{Direction, KeyRange, RowVisitor, StoreError, Table};
 use rocksdb::DBRawIteratorWithThreadMode;
 
+use crate::database::{Database, RocksDb};
 use crate::era::{self, Era};
 use crate::error::read_error_mapper;
-use crate::layout::{Database, TableFamily, family_and_prefix};
+use crate::layout::{TableFamily, family_and_prefix};
 use crate::view::{Snapshot, prefixed_key, snapshot_read_options};
 
-type Rows<'a> = DBRawIteratorWithThreadMode<'a, Database>;
+type Rows<'a> = DBRawIteratorWithThreadMode<'a, RocksDb>;
 
 /// Scans one table of a snapshot.
 pub(crate) struct TableScanner<'a> {
@@ -146,7 +147,7 @@ impl<'a> TableScanner<'a> {
         // Always set both bounds, so that a scan never iterates over tombstones outside its range.
         options.set_iterate_lower_bound(start);
         options.set_iterate_upper_bound(end);
-        let mut rows = self.db.raw_iterator_cf_opt(&family.handle(self.db)?, options);
+        let mut rows = self.db.raw_iterator_cf_opt(&self.db.handle(family)?, options);
         match range.direction {
             Direction::Ascending => rows.seek_to_first(),
             Direction::Descending => rows.seek_to_last(),

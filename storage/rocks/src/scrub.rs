@@ -51,7 +51,7 @@ impl RocksStore {
             .families()
             .into_iter()
             .filter(|family| Some(*family) >= cursor.family);
-        let mut families = families.filter_map(|family| Some((family, family.handle(self.db())?)));
+        let mut families = families.filter_map(|family| Some((family, self.db().handle(family)?)));
         let Some((column_family, handle)) = families.next() else {
             return Ok(ScrubProgress { bytes: 0, next: None });
         };

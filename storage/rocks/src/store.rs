@@ -15,9 +15,10 @@ use crate::cache::RowCache;
 use crate::checkpoint::Checkpoint;
 use crate::commit;
 use crate::compaction::CompactionTracker;
+use crate::database::{Database, RocksDb};
 use crate::era::EraList;
 use crate::error::store_error_mapper;
-use crate::layout::{self, Database, LEVELS, QUEUE_DYNAMIC, RocksOptions, SharedResources, TableFamily};
+use crate::layout::{self, LEVELS, QUEUE_DYNAMIC, RocksOptions, SharedResources, TableFamily};
 use crate::reclaim::DeletionTracker;
 use crate::view::StateView;
 
@@ -93,7 +94,7 @@ impl RocksStore {
         // If this fails, the database is new, or RocksDB refuses to open it without all of its families.
         let eras = EraList::load(path).unwrap_or_default();
         let families = layout::family_descriptors(&shared, &eras.lock());
-        let db = Database::open_cf_descriptors(&database, path, families).map_err(store_error_mapper(
+        let db = RocksDb::open_cf_descriptors(&database, path, families).map_err(store_error_mapper(
             format!("open the state in {}", path.display()),
         ))?;
         let store = Self::from_db(db, shared, eras);
@@ -107,7 +108,7 @@ impl RocksStore {
         let shared = SharedResources::new(options);
         let operation = format!("open the state in {} for reading", path.display());
         let eras = EraList::load(path).map_err(store_error_mapper(&operation))?;
-        let db = Database::open_cf_descriptors_read_only(
+        let db = RocksDb::open_cf_descriptors_read_only(
             &layout::with_open_file_limit(),
             path,
             layout::family_descriptors(&shared, &eras.lock()),
@@ -117,8 +118,8 @@ impl RocksStore {
         Ok(Self::from_db(db, shared, eras))
     }
 
-    fn from_db(db: Database, shared: SharedResources, eras: EraList) -> Self {
-        let db = Arc::new(db);
+    fn from_db(db: RocksDb, shared: SharedResources, eras: EraList) -> Self {
+        let db = Arc::new(Database::with_families(db, TableFamily::all(&eras.lock())));
         let cache = Arc::default();
         let view = StateView::new(&db, &eras.lock(), &cache, 0);
         Self {
@@ -213,7 +214,7 @@ impl RocksStore {
     pub fn flush(&self) -> Result<(), StoreError> {
         let eras = self.eras.lock();
         let handles: Vec<_> = TableFamily::all(&eras)
-            .map(|family| family.expect_handle(&self.db))
+            .map(|family| self.db.expect_handle(family))
             .collect();
         let families: Vec<_> = handles.iter().collect();
         let mut options = FlushOptions::default();
@@ -286,7 +287,7 @@ impl RocksStore {
         column_family: Option<TableFamily>,
         name: impl rocksdb::CStrLike,
     ) -> Result<u64, StoreError> {
-        let found = match column_family.map(|family| family.handle(&self.db)) {
+        let found = match column_family.map(|family| self.db.handle(family)) {
             Some(Some(handle)) => self.db.property_int_value_cf(&handle, name),
             Some(None) => Ok(None),
             None => self.db.property_int_value(name),

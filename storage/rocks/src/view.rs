@@ -11,12 +11,13 @@ use rocksdb::ReadOptions;
 use self_cell::self_cell;
 
 use crate::cache::{self, RowCache, StoredKey};
+use crate::database::{Database, RocksDb};
 use crate::era::{self, Era};
 use crate::error::read_error_mapper;
-use crate::layout::{Database, META, TableFamily, family_and_prefix};
+use crate::layout::{META, TableFamily, family_and_prefix};
 use crate::scan::TableScanner;
 
-pub(crate) type Snapshot<'a> = rocksdb::SnapshotWithThreadMode<'a, Database>;
+pub(crate) type Snapshot<'a> = rocksdb::SnapshotWithThreadMode<'a, RocksDb>;
 type RowResult = Result<Option<Bytes>, StoreError>;
 
 self_cell!(
@@ -125,7 +126,7 @@ impl StateView {
         describe: impl FnOnce() -> String,
     ) -> Result<Option<Bytes>, StoreError> {
         let db = self.0.pinned.borrow_owner();
-        let Some(handle) = column_family.handle(db) else {
+        let Some(handle) = db.handle(column_family) else {
             return Ok(None);
         };
         let found = db

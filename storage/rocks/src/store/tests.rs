@@ -519,7 +519,7 @@ fn compaction_corruption_is_not_disk_failure() {
     let store = open(&path);
     let (column_family, _) = family_and_prefix(table);
     store.db.compact_range_cf(
-        &column_family.expect_handle(&store.db),
+        &store.db.expect_handle(column_family),
         None::<&[u8]>,
         None::<&[u8]>,
     );

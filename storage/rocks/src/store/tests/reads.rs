@@ -26,7 +26,7 @@ fn point_read_loads_bounded_index_bytes() {
     store.flush().unwrap();
     // Compact the files out of level 0. The indexes and filters of level 0 files are pinned in the cache, which would
     // hide the cost of reading them.
-    let queue = &TableFamily::Queue.expect_handle(store.db());
+    let queue = &store.db().expect_handle(TableFamily::Queue);
     store.db().compact_range_cf(queue, None::<&[u8]>, None::<&[u8]>);
 
     set_perf_stats(PerfStatsLevel::EnableCount);
