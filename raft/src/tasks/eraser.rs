@@ -214,7 +214,7 @@ impl DiskEraser {
                 break;
             }
             if self.now()? >= wait_limit {
-                if is_needed {
+                if is_known && is_needed {
                     tracing::warn!(what = ?self.kind, "erasure cannot wait any longer for a lagging node, which will need a snapshot");
                 }
                 break;
