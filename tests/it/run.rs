@@ -35,6 +35,7 @@ fn run_with_environment(args: &[&str], cargo: &str, rustup: &str, variables: &[(
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
     };
     for script in [
+        "age",
         "destinations/lint",
         "destinations/run",
         "console/lint",
