@@ -92,7 +92,7 @@ pub(crate) fn vote_request_to_proto(request: &VoteRequest<TypeConfig>) -> proto:
 /// Converts a vote request from protobuf. `own_vote` is the vote of this node.
 ///
 /// Older versions do not say which leader asked for a transfer. It is taken to be this node's leader if the candidate
-/// stands in the next term, so that a delayed request cannot unseat a later leader.
+/// requests votes for the next term, so that a delayed request cannot replace a later leader.
 pub(crate) fn vote_request_from_proto(
     request: proto::VoteRequest,
     own_vote: Vote,
