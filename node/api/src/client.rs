@@ -188,6 +188,22 @@ impl Client {
         })
     }
 
+    /// Returns a client that calls only the node that this client tries first.
+    #[must_use]
+    pub fn pinned(&self) -> Self {
+        let current = self.nodes.get(self.current.load(Ordering::Relaxed));
+        let node = current.map(|node| NodeChannel {
+            address: node.address.clone(),
+            channel: node.channel.clone(),
+            has_responded: AtomicBool::new(node.has_responded.load(Ordering::Relaxed)),
+        });
+        Self {
+            nodes: node.into_iter().collect(),
+            current: Arc::default(),
+            ..self.clone()
+        }
+    }
+
     /// The address of the node that is tried first.
     pub fn address(&self) -> &str {
         let at = self.current.load(Ordering::Relaxed) % self.nodes.len();

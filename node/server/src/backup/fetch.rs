@@ -4,14 +4,20 @@
 
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};
+use std::time::Duration;
 
-use pushrail_api::Client;
 use pushrail_api::backup::{PIECE_BYTES, checksum};
 use pushrail_api::v1::{BackupFile, ReadBackupRequest, ReadBackupResponse, StartBackupResponse};
+use pushrail_api::{Client, ClientError};
+use tokio::time::{Instant, sleep};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::backup::directory::BackupDir;
 use crate::backup::{BackupError, StoredFile, check_safe_file_name, io_error_at};
+
+/// How long a read is retried while the node does not respond. The node abandons the backup after a minute.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Downloads all files into `dir`. Returns them, and the number of bytes that the node sent.
 pub(crate) async fn fetch_files(
@@ -130,10 +136,17 @@ async fn request_piece(
         offset,
         known_checksum: known.to_owned(),
     };
-    client
-        .read_backup(request)
-        .await
-        .map_err(|error| BackupError::Call(error.into()))
+    // Only the node that started the backup has its files. Any other node would respond that it does not exist.
+    let client = client.pinned();
+    let started_at = Instant::now();
+    loop {
+        match client.read_backup(request.clone()).await {
+            Err(ClientError::Unreachable { .. } | ClientError::Unanswered { .. })
+                if started_at.elapsed() < RETRY_TIMEOUT => {}
+            outcome => return outcome.map_err(|error| BackupError::Call(error.into())),
+        }
+        sleep(RETRY_INTERVAL).await;
+    }
 }
 
 fn piece_offsets(bytes: u64) -> impl Iterator<Item = u64> {

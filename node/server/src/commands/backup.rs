@@ -308,8 +308,7 @@ impl StoredBackup {
 pub(super) fn to_cli_error(action: String, error: &BackupError) -> CliError {
     match error {
         BackupError::Call(error) => match CliError::from_client_error(action, error) {
-            // A "not found" error means that the node that started the backup is gone, and that another node responded
-            // instead. Report it as "unavailable".
+            // "Not found" means that the node has restarted or cancelled the backup. Report it as "unavailable".
             lost if lost.exit_kind() == ExitKind::NotFound => lost.with_exit_kind(ExitKind::Unavailable),
             other => other,
         },

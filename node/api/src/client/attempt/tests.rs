@@ -93,6 +93,22 @@ async fn unreachable_error_lists_tried_addresses() {
 }
 
 #[tokio::test]
+async fn pinned_client_retries_only_its_own_node() {
+    let (first, _first_server) = start_disconnecting_server().await;
+    let (second, _second_server) = start_disconnecting_server().await;
+    let both = client(&[first, second.clone()], 60_000, Patience::Brief);
+    let pinned = both.others().next().unwrap().pinned();
+
+    let error = pinned.cluster_status(Default::default()).await.unwrap_err();
+
+    let (ClientError::Unanswered { tried, .. } | ClientError::Unreachable { tried }) = &error else {
+        panic!("{error}");
+    };
+    assert!(!tried.is_empty());
+    assert!(tried.iter().all(|attempt| attempt.address == second), "{error}");
+}
+
+#[tokio::test]
 async fn retries_refused_connections_until_deadline() {
     let client = client(&["127.0.0.1:1".to_owned()], 400, Patience::Whole);
     let started_at = Instant::now();
