@@ -36,6 +36,8 @@ pub(crate) type Snapshot = SnapshotOf<TypeConfig, SnapshotFiles>;
 const DOWNLOADING_DIR: &str = "arriving";
 /// The directory of a complete download, until it is installed.
 const DOWNLOADED_DIR: &str = "arrived";
+/// The directory of a complete download while it is deleted.
+const DISCARDED_DIR: &str = "discarded";
 /// The file in a download's directory that contains the ID of the sending node.
 const SENDER_FILE: &str = "sender";
 /// The prefix of a checkpoint's directory name, which is followed by its number.
@@ -100,7 +102,7 @@ impl SnapshotStore {
                 );
                 snapshots.install(&meta, &SnapshotFiles::Downloaded(downloaded_dir))?;
             } else {
-                fs::remove_dir_all(downloaded_dir).map_err(failed)?;
+                snapshots.remove_finished_download()?;
             }
         }
         Ok(snapshots)
@@ -264,9 +266,9 @@ impl SnapshotStore {
         let downloading_dir = self.downloading_dir();
         let downloaded_dir = self.downloaded_dir();
         let meta = read_checkpoint_meta(&downloading_dir)?;
+        self.remove_finished_download()?;
         let name = || {
             sync_dir(&downloading_dir)?;
-            remove_dir_if_exists(&downloaded_dir)?;
             fs::rename(&downloading_dir, &downloaded_dir)?;
             sync_dir(&self.shared.dir)
         };
@@ -331,8 +333,17 @@ impl SnapshotStore {
     /// Removes a complete download that has been installed or is older than the state.
     fn remove_finished_download(&self) -> Result<(), StoreError> {
         let downloaded_dir = self.downloaded_dir();
-        remove_dir_if_exists(&downloaded_dir)
-            .map_err(|error| io_error(format!("remove {}", downloaded_dir.display()), error))
+        let discarded_dir = self.shared.dir.join(DISCARDED_DIR);
+        let remove = || {
+            remove_dir_if_exists(&discarded_dir)?;
+            // Order: rename first. A node that crashed during the deletion could not start with half of a download.
+            if downloaded_dir.try_exists()? {
+                fs::rename(&downloaded_dir, &discarded_dir)?;
+                sync_dir(&self.shared.dir)?;
+            }
+            remove_dir_if_exists(&discarded_dir)
+        };
+        remove().map_err(|error| io_error(format!("remove {}", downloaded_dir.display()), error))
     }
 
     fn downloaded_dir(&self) -> PathBuf {
