@@ -26,7 +26,7 @@ pub(crate) const DAY_SECONDS: u32 = 86_400;
 pub(crate) struct Nodes {
     pub(crate) cluster: Cluster,
     /// The real time of the last midnight, which begins day 0.
-    origin: SystemTime,
+    pub(crate) origin: SystemTime,
 }
 
 impl Nodes {

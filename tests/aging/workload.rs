@@ -34,20 +34,25 @@ pub(crate) struct Workload {
 }
 
 impl Workload {
-    /// Creates tenants with one webhook each. Every twentieth tenant has private payloads.
-    pub(crate) async fn create(api: &ApiClient, tenants: usize, retention_days: u32) -> Self {
-        let receiver = Arc::new(WebhookReceiver::start().await);
+    /// Describes tenants whose webhooks point at `receiver`, without creating them.
+    pub(crate) fn new(receiver: WebhookReceiver, tenants: usize, published: usize) -> Self {
+        let receiver = Arc::new(receiver);
         let endpoints = (0..tenants).map(|index| WebhookEndpoint {
             tenant: format!("tenant-{index}"),
             destination: DESTINATION.to_owned(),
             receiver: Arc::clone(&receiver),
             path: format!("/{index}"),
         });
-        let workload = Self {
+        Self {
             endpoints: endpoints.collect(),
             receiver,
-            published: 0,
-        };
+            published,
+        }
+    }
+
+    /// Creates tenants with one webhook each. Every twentieth tenant has private payloads.
+    pub(crate) async fn create(api: &ApiClient, tenants: usize, retention_days: u32) -> Self {
+        let workload = Self::new(WebhookReceiver::start().await, tenants, 0);
         let period = Some(prost_types::Duration {
             seconds: i64::from(retention_days * DAY_SECONDS),
             nanos: 0,
