@@ -16,7 +16,7 @@ use harness::thread_pause::{APPLY_THREAD, ThreadPauseGuard};
 
 use crate::members;
 use crate::replicas::assert_replicas_identical;
-use crate::test_env::{TestEnv, WAIT_TIMEOUT, wait_for_nonzero_metric};
+use crate::test_env::{TestEnv, WAIT_TIMEOUT, wait_for_log, wait_for_nonzero_metric};
 
 /// The setting for the shortest Raft log that can be configured.
 pub(crate) const SHORT_LOG: &str = "raft.log_entries_max=100";
@@ -229,8 +229,9 @@ async fn files_are_sent_once_despite_election_and_second_outage() {
 
     env.cluster.freeze(sender);
     let sent_by_other = read_metric(other_http, SENT).await.unwrap();
-    wait_for_nonzero_metric(&mut env.cluster, other, "pushrail_raft_is_leader").await;
+    wait_for_log(&mut env.cluster, other, "a part of a previous leader's snapshot").await;
     env.cluster.thaw(sender);
+    wait_for_nonzero_metric(&mut env.cluster, sender, "pushrail_lease_remaining_seconds").await;
 
     wait_for_nonzero_metric(&mut env.cluster, away, INSTALLED).await;
     assert_eq!(read_metric(other_http, SENT).await, Ok(sent_by_other));
