@@ -1,12 +1,15 @@
-//! A destination receives events no faster than its rate limit, and only one at a time while it is failing.
+//! A destination receives events no faster than its rate limit, slowly after a 429, and only one at a time while it is
+//! failing. Explanations and dead letters give the reason.
 
 use std::time::{Duration, Instant};
 
-use harness::api_client::event;
+use harness::api_client::{event, linearizable};
+use harness::cluster::ClusterOptions;
 use harness::eventually::eventually;
 use harness::response_script::{ResponseScript, ScriptedResponse};
 use pushrail_api::v1;
 
+use crate::terminal::{CliTerminal, assert_contains};
 use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -42,6 +45,12 @@ async fn poison_events_do_not_block_others() {
     )
     .await;
 
+    let terminal = CliTerminal::new(&mut env);
+    let poison = env.receiver.requests_to(&hook.path).remove(0).webhook_id;
+    terminal
+        .wait_for_explanation(&poison, "waiting for the circuit breaker")
+        .await;
+
     // Events that were already attempted keep failing, and new events are accepted.
     let script =
         ResponseScript::from_fn(|seen| ScriptedResponse::status(if seen.for_event == 0 { 200 } else { 500 }));
@@ -59,6 +68,81 @@ async fn poison_events_do_not_block_others() {
         until_first.is_some_and(|requests| requests < 5),
         "every second event is a new one, but {until_first:?} others came before the first"
     );
+
+    // Nine rounds of retries last long enough to open the circuit breaker, if they count.
+    let expected = env.receiver.request_count(&hook.path) + 9 * POISON;
+    eventually("the retries keep their schedule", WAIT_TIMEOUT, || async {
+        let requests = env.receiver.request_count(&hook.path);
+        (requests >= expected)
+            .then_some(())
+            .ok_or_else(|| format!("{requests} of {expected}"))
+    })
+    .await;
+    assert!(!api.destination("acme", "hook").await.unwrap().probing);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn throttled_destination_slows_down_without_dead_letters() {
+    const EVENTS: usize = 12;
+    const PAUSE: Duration = Duration::from_secs(6);
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let script = ResponseScript::from_fn(|seen| match seen.for_path {
+        0 => ScriptedResponse::Status {
+            status: 429,
+            headers: vec![("retry-after", PAUSE.as_secs().to_string())],
+            body: String::new(),
+        },
+        _ => ScriptedResponse::status(200),
+    });
+    let hook = env
+        .create_webhook_with("acme", "hook", script, |hook| {
+            (hook.window, hook.concurrency) = (Duration::from_secs(4), 1);
+            hook.retry_delays = Vec::new();
+        })
+        .await;
+    let api = env.api();
+    api.pause("acme", "hook").await.unwrap();
+    let mut last = String::new();
+    for _ in 0..=EVENTS {
+        last = api.publish(event("acme", "hook.made", "{}")).await.unwrap().event;
+    }
+
+    api.resume("acme", "hook").await.unwrap();
+    wait_for_reason(&env, &last, v1::WaitReason::Throttling).await;
+    env.wait_for_events(&hook, EVENTS).await;
+
+    let requests = env.receiver.requests_to(&hook.path);
+    let [second, last] = [1, EVENTS].map(|index| requests[index].at - requests[0].at);
+    assert!(second >= PAUSE - Duration::from_secs(1), "{second:?}");
+    assert!(last >= PAUSE + Duration::from_secs(2), "{last:?}");
+    let dead_letters = api.list_dead_letters("acme", "hook").await.unwrap();
+    let dead: Vec<_> = dead_letters.iter().map(|letter| &letter.event).collect();
+    assert_eq!(
+        dead,
+        [&requests[0].webhook_id],
+        "only the throttled event, which has no retries"
+    );
+}
+
+/// Waits until an event's explanation gives this reason for its wait, with a time.
+async fn wait_for_reason(env: &TestEnv, event: &str, reason: v1::WaitReason) {
+    eventually("the wait is explained", WAIT_TIMEOUT, || async {
+        let explained = env.api().explain("acme", event, linearizable()).await;
+        let next = explained
+            .map_err(|status| status.to_string())?
+            .deliveries
+            .remove(0)
+            .next;
+        match next.and_then(|next| next.step) {
+            Some(v1::next_step::Step::Attempt(next))
+                if next.waits_for() == reason && next.waits_until.is_some() =>
+            {
+                Ok(())
+            }
+            other => Err(format!("{other:?}")),
+        }
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -145,28 +229,65 @@ async fn destination_rate_limit_is_enforced() {
         "{EVENTS} events within {:?}",
         started_at.elapsed()
     );
+
+    CliTerminal::new(&mut env).run_ok("pushrail destinations update hook --rate-limit 1");
+    let mut last = String::new();
+    for _ in 0..30 {
+        last = api.publish(event("acme", "hook.made", "{}")).await.unwrap().event;
+    }
+    wait_for_reason(&env, &last, v1::WaitReason::RateLimit).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn retry_window_expires_while_circuit_is_open() {
     const EVENTS: usize = 60;
     let mut env = TestEnv::start_three_nodes().await;
-    env.create_webhook_with("acme", "hook", ResponseScript::always(500), |hook| {
-        hook.retry_delays = vec![Duration::from_secs(1); 50];
-        hook.window = Duration::from_secs(8);
-    })
-    .await;
+    // One slow request at a time leaves most events unsent when the circuit breaker opens.
+    let script = ResponseScript::from_fn(|_| ScriptedResponse::Delayed {
+        status: 500,
+        after: Duration::from_millis(250),
+    });
+    let hook = env
+        .create_webhook_with("acme", "hook", script, |hook| {
+            hook.retry_delays = vec![Duration::from_secs(1); 50];
+            (hook.window, hook.concurrency) = (Duration::from_secs(8), 1);
+        })
+        .await;
     let api = env.api();
+    api.pause("acme", "hook").await.unwrap();
     for _ in 0..EVENTS {
         api.publish(event("acme", "hook.made", "{}")).await.unwrap();
     }
 
-    eventually("all are dead letters", WAIT_TIMEOUT, || async {
+    api.resume("acme", "hook").await.unwrap();
+    let dead_letters = eventually("all are dead letters", WAIT_TIMEOUT, || async {
         let dead_letters = api.list_dead_letters("acme", "hook").await;
-        let dead_letters = dead_letters.map_err(|status| status.to_string())?.len();
-        (dead_letters == EVENTS)
-            .then_some(())
-            .ok_or_else(|| format!("{dead_letters} are"))
+        let dead_letters = dead_letters.map_err(|status| status.to_string())?;
+        let count = dead_letters.len();
+        (count == EVENTS)
+            .then_some(dead_letters)
+            .ok_or_else(|| format!("{count} are"))
     })
     .await;
+
+    let requests = env.receiver.requests_to(&hook.path);
+    for letter in &dead_letters {
+        let expected = (v1::DeathReason::WindowExhausted, v1::Cause::Server, Some(500));
+        assert_eq!((letter.reason(), letter.cause(), letter.status), expected);
+        let sent = requests
+            .iter()
+            .filter(|request| request.webhook_id == letter.event);
+        assert!(letter.attempts_made as usize <= sent.count(), "{letter:?}");
+        assert_eq!(letter.not_sent, letter.attempts_made == 0);
+    }
+    let unsent = &dead_letters.iter().find(|letter| letter.not_sent).unwrap().event;
+    let terminal = CliTerminal::new(&mut env);
+    let explanation = terminal.wait_for_explanation(unsent, "⇒ dead").await;
+    assert_contains(&explanation, "  not sent, by node");
+    assert!(
+        !explanation.contains("#1") && !explanation.contains("permanent"),
+        "{explanation}"
+    );
+    let export = format!("pushrail attempts export --event {unsent}");
+    terminal.wait_for_output(&export, r#""not_sent":true"#).await;
 }

@@ -7,9 +7,10 @@ use std::time::Duration;
 use sha2::{Digest as _, Sha256};
 
 use crate::adapter::OutgoingEvent;
+use crate::settings::Settings;
 use crate::settings::value_type::ValueType;
-use crate::settings::values::FieldValues;
-use crate::spec::{BatchLimits, FieldRequirement, FieldSpec};
+use crate::settings::values::{self, FieldValues};
+use crate::spec::{AdapterSpec, BatchLimits, FieldRequirement, FieldSpec};
 
 /// The upper limit on the number of events in a request. No destination type can exceed it.
 const EVENTS_MAX: u64 = 2_000;
@@ -48,6 +49,18 @@ const MEMBERS: &[FieldSpec] = &[
         example: "2s",
     },
 ];
+
+impl AdapterSpec {
+    /// Returns the batch limits in a destination's stored settings, without opening the destination. Returns `None` if
+    /// the settings are invalid, or choose an object or a CloudEvents request for each event.
+    pub fn configured_batch_limits(&self, settings: &[u8]) -> Option<BatchLimits> {
+        let settings = Settings::parse(settings).ok()?;
+        let settings = values::validate_fields("settings", self.settings, settings.as_object()).ok()?;
+        let is_single =
+            settings.text("objects") == "event" || matches!(settings.text("mode"), "structured" | "binary");
+        (!is_single).then(|| limits_from_settings(&settings, self.batch))
+    }
+}
 
 /// Returns the `batch` field for a destination type. `default` is the type's default `BatchLimits`, written as JSON.
 pub(crate) const fn field_spec(default: &'static str) -> FieldSpec {

@@ -21,6 +21,7 @@ pub mod origin;
 pub mod private;
 pub mod reasons;
 pub mod shape;
+mod wait_reason;
 
 #[cfg(test)]
 mod fuzz;

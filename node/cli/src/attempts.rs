@@ -156,9 +156,7 @@ impl Resource for Attempt {
             format!("{}.{}", self.run, self.number),
             self.status
                 .map_or_else(|| "-".to_owned(), |status| status.to_string()),
-            times::duration_from_proto(self.took)
-                .map(times::format_duration)
-                .unwrap_or_default(),
+            format_took(self),
             self.node.to_string(),
             describe_outcome(self),
             describe_failure(self),
@@ -176,7 +174,8 @@ impl Resource for Attempt {
 pub(crate) fn describe_url(attempt: &Attempt) -> Option<String> {
     let Some(request) = &attempt.request else {
         let cause = attempt.failure.as_ref().map(|failure| failure.cause());
-        let is_unsent = matches!(cause, Some(Cause::Script | Cause::Expired));
+        // Older nodes do not set `not_sent`.
+        let is_unsent = attempt.not_sent || matches!(cause, Some(Cause::Script | Cause::Expired));
         return (attempt.destination_version.is_none() && !is_unsent).then(|| "(not recorded)".to_owned());
     };
     let url = match request.gap() {
@@ -190,10 +189,17 @@ pub(crate) fn describe_url(attempt: &Attempt) -> Option<String> {
     Some(url.to_owned())
 }
 
+/// Formats how long an attempt's request took.
+fn format_took(attempt: &Attempt) -> String {
+    let took = times::duration_from_proto(attempt.took).filter(|_| !attempt.not_sent);
+    took.map_or_else(|| "-".to_owned(), times::format_duration)
+}
+
 /// Returns the outcome for a narrow table: "delivered", "failed 500", "failed timeout".
 fn brief_outcome(attempt: &Attempt) -> String {
     match (&attempt.failure, attempt.status) {
         (None, _) => "delivered".to_owned(),
+        _ if attempt.not_sent => "not sent".to_owned(),
         (Some(_), Some(status)) => format!("failed {status}"),
         (Some(failure), None) => format!(
             "failed {}",
@@ -206,10 +212,13 @@ fn brief_outcome(attempt: &Attempt) -> String {
 pub(crate) fn describe_outcome(attempt: &Attempt) -> String {
     match &attempt.failure {
         None => "delivered".to_owned(),
+        // The failure's message says whether the event expired or its retry window ended.
+        Some(failure) if failure.cause() == Cause::Expired => "not sent".to_owned(),
         Some(failure) => format!(
-            "{} ({})",
+            "{} ({}){}",
             format::class(failure.class),
-            format::humanize_enum_name(&format::cause(failure.cause))
+            format::humanize_enum_name(&format::cause(failure.cause)),
+            if attempt.not_sent { ", not sent" } else { "" }
         ),
     }
 }

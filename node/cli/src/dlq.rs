@@ -379,7 +379,11 @@ impl Resource for DeadLetter {
             self.status
                 .map_or_else(|| "-".to_owned(), |status| status.to_string()),
             self.attempts_made.to_string(),
-            self.detail.clone(),
+            if self.not_sent {
+                format!("not sent: {}", self.detail)
+            } else {
+                self.detail.clone()
+            },
         ]
     }
 

@@ -246,8 +246,18 @@ fn describe_next_step(tenant: &str, explained: &ExplainedDelivery, times: &TimeF
             )
         }
         Some(next_step::Step::Waiting(waiting)) => {
+            let state = explained
+                .destination
+                .as_ref()
+                .map(|destination| destination.state());
+            let note = match (state, waiting.until) {
+                (Some(DestinationState::Paused), _) => "; the destination is paused".to_owned(),
+                (Some(DestinationState::Disabled), _) => "; the destination is disabled".to_owned(),
+                (_, None) => String::new(),
+                (_, until) => format!(", which is due at {}", times.format_with_relative(until)),
+            };
             format!(
-                "waiting for {}, an earlier event with the same ordering key",
+                "waiting for {}, an earlier event with the same ordering key{note}",
                 waiting.event
             )
         }
@@ -327,6 +337,12 @@ fn blocked_or_in_flight_note(attempt: &next_step::Attempt, owner: &Owner, times:
             "; blocked until the credential can be decrypted: {}",
             attempt.locked
         )
+    } else if let Some(reason) = attempt.waits_for().description() {
+        let until = match attempt.waits_until {
+            None => String::new(),
+            until => format!(" (until about {})", times.format_with_relative(until)),
+        };
+        format!("; waiting for {reason}{until}")
     } else if owner.node != 0 && times.is_past(attempt.due) {
         "; it may be in progress, as attempts are recorded only when they finish".to_owned()
     } else {

@@ -46,7 +46,7 @@ pub(crate) fn describe_dead_letter_reason(number: i32) -> &'static str {
         DeathReason::Unspecified => "the reason is unknown",
         DeathReason::Permanent => "the failure was permanent",
         DeathReason::AttemptsExhausted => "no retries were left",
-        DeathReason::WindowExhausted => "the next retry would have been after the end of the retry window",
+        DeathReason::WindowExhausted => "the retry window ended before the next attempt",
     }
 }
 

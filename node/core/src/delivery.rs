@@ -34,7 +34,7 @@ mod backlog;
 mod backlog_states;
 mod batch_reply;
 mod batching;
-pub(crate) mod circuit_breaker;
+mod circuit_breaker;
 mod delivery_loop;
 mod encryption;
 mod fence;
@@ -47,13 +47,17 @@ mod order;
 pub(crate) mod outbound;
 mod outgoing;
 mod owned_shards;
+mod pacing;
 mod queue;
 mod recorder;
 mod refilter;
+mod request_result;
 mod round_robin;
+mod slowdown;
 mod unknown_code;
 mod unrecorded;
 mod verdict;
+pub(crate) mod waits;
 
 /// The shutdown time limit divided by this number is the time reserved for recording the last attempts.
 const RECORDING_TIME_DIVISOR: u32 = 5;

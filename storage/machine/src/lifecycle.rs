@@ -8,11 +8,12 @@
 use pushrail_model::attempt::Attempt;
 use pushrail_model::dead_letter::DeadLetter;
 use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, FilteringState, NEVER, PayloadState};
+use pushrail_model::format::FORMAT_V4;
 use pushrail_model::ids::Run;
-use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::DeathReason;
 
+use crate::attempts;
 use crate::context::{ApplyContext, DestinationContext};
 use crate::job_outcome;
 use crate::keys::{CauseCountKey, DeadLetterKey, DueKey, TableKey};
@@ -33,7 +34,7 @@ pub(crate) fn create_delivery(
     content: PayloadState,
 ) -> Result<(), StoreError> {
     let waits = match order_group {
-        Some(group) => ordering::join_group(context, key, group)?,
+        Some(group) => join_ordering_group(context, target, key, group)?,
         None => false,
     };
     let delivery = Delivery {
@@ -72,14 +73,18 @@ pub(crate) fn mark_delivered(
     transition_to(context, target, key, delivery, state)
 }
 
-/// Schedules a delivery's next attempt for `due`.
+/// Schedules a delivery's next attempt for `due`. A delivery that gave way to an earlier event during its attempt keeps
+/// waiting for that event too.
 pub(crate) fn schedule_next_attempt(
     context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
-    delivery: Delivery,
-    due: Timestamp,
+    mut delivery: Delivery,
+    mut due: Timestamp,
 ) -> Result<(), StoreError> {
+    if delivery.state == (DeliveryState::Scheduled { due: NEVER }) {
+        delivery.first_due = std::mem::replace(&mut due, NEVER);
+    }
     transition_to(context, target, key, delivery, DeliveryState::Scheduled { due })
 }
 
@@ -98,6 +103,7 @@ pub(crate) fn move_to_dead_letters(
     job_outcome::record_state_change(context, key, &mut delivery)?;
     enter_state(context, target, key, &delivery);
     tables::put(context.txn, key, &delivery);
+    let (cause, status) = attempts::dead_letter_cause(context, &delivery, last)?;
     let letter = DeadLetter {
         delivery: *key,
         destination_index: delivery.destination_index,
@@ -105,11 +111,8 @@ pub(crate) fn move_to_dead_letters(
         died,
         run: delivery.run,
         reason,
-        cause: match &last.outcome {
-            Outcome::Failed(failure) => failure.cause,
-            Outcome::Delivered => Cause::Unknown,
-        },
-        status: last.observed.status,
+        cause,
+        status,
         detail: last.observed.detail.clone(),
         attempts_made: delivery.attempts_made,
     };
@@ -230,11 +233,13 @@ pub(crate) fn start_new_run(
     mut delivery: Delivery,
 ) -> Result<(), StoreError> {
     leave_state(context, target, key, &delivery)?;
-    // If the delivery had left its ordering group, it now rejoins the group. It must then wait if the group has other
-    // deliveries.
     let waits = match delivery.order_group {
         Some(group) if !ordering::is_member(context.txn, key, group)? => {
-            ordering::join_group(context, key, group)?
+            join_ordering_group(context, target, key, group)?
+        }
+        Some(group) if context.format >= FORMAT_V4 => {
+            delivery.state == (DeliveryState::Scheduled { due: NEVER })
+                || ordering::is_behind_head(context, key, group)?
         }
         Some(_) | None => false,
     };
@@ -263,6 +268,38 @@ pub(crate) fn put_delivery(context: &mut ApplyContext<'_, '_>, key: &DeliveryKey
 pub(crate) fn retry_deadline(target: DestinationContext, delivery: &Delivery, window: Span) -> Timestamp {
     let held = Span(target.held.0.saturating_sub(delivery.held_before.0));
     delivery.first_due.plus(window).plus(held)
+}
+
+/// Adds a delivery to its ordering group, and returns whether it must wait. From data format 4 on, a delivery that is
+/// earlier than all others becomes the head, and the previous head waits for it.
+fn join_ordering_group(
+    context: &mut ApplyContext<'_, '_>,
+    target: DestinationContext,
+    key: &DeliveryKey,
+    group: u64,
+) -> Result<bool, StoreError> {
+    let Some(seq) = ordering::join_group(context, key, group)? else {
+        return Ok(false);
+    };
+    if seq < key.seq || context.format < FORMAT_V4 {
+        return Ok(true);
+    }
+    let first_key = DeliveryKey { seq, ..*key };
+    let mut first = ordering::require_member(context.txn, &first_key, group)?;
+    let DeliveryState::Scheduled { due } = first.state else {
+        return Ok(false);
+    };
+    if due == NEVER {
+        // An earlier format left a later event at the head, and the search for it would be unbounded.
+        return Ok(true);
+    }
+    leave_state(context, target, &first_key, &first)?;
+    // Keep the retry delay. Otherwise each replayed event would use up one of this delivery's retries.
+    first.first_due = due;
+    first.state = DeliveryState::Scheduled { due: NEVER };
+    enter_state(context, target, &first_key, &first);
+    tables::put(context.txn, &first_key, &first);
+    Ok(false)
 }
 
 fn enter_state(

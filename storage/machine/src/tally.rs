@@ -115,6 +115,22 @@ impl PendingCounters {
         *minute = minute.merge(counted);
     }
 
+    /// Returns the last failure at a delivery's destination since its last success, including this log entry.
+    pub(crate) fn last_failure(
+        &self,
+        read: &dyn StoreReader,
+        delivery: &DeliveryKey,
+    ) -> Result<Option<LastFailure>, StoreError> {
+        let key = DestinationCountsKey {
+            partition: delivery.partition,
+            tenant: delivery.tenant,
+            destination: delivery.destination,
+        };
+        let stored = tables::get(read, &key)?.unwrap_or_default().latest;
+        let pending = self.destinations.get(&key).map(|deltas| deltas.latest);
+        Ok(stored.merge_later(pending.unwrap_or_default()).last_failure)
+    }
+
     /// Returns the number of a destination's dead letters, including the pending changes of this log entry. If `cause`
     /// is set, only dead letters with that cause are counted.
     pub(crate) fn dead_letter_count(
@@ -214,6 +230,7 @@ impl PendingCounters {
                 discarded: apply_delta(&key, counts.discarded, deltas.discarded)?,
                 discarded_dropped: apply_delta(&key, counts.discarded_dropped, deltas.discarded_dropped)?,
                 latest: counts.latest.merge_later(deltas.latest),
+                alerts: counts.alerts,
             };
             tables::put(txn, &key, &counts);
             if health(&counts) != before {

@@ -3,7 +3,7 @@
 use crate::delivery::{AttemptMark, DeliveryKey};
 use crate::event::EventType;
 use crate::ids::{AttemptNumber, Epoch, EventSeq, NodeId, Run};
-use crate::outcome::{Failure, Observed, Outcome};
+use crate::outcome::{Cause, Failure, Observed, Outcome};
 use crate::payload::TransformResult;
 use crate::time::{Span, Timestamp};
 use crate::verdict::Verdict;
@@ -107,6 +107,24 @@ pub struct Attempt {
 }
 
 impl Attempt {
+    /// Returns the cause of the failure, or `None` if the attempt succeeded.
+    pub fn cause(&self) -> Option<Cause> {
+        match &self.outcome {
+            Outcome::Delivered => None,
+            Outcome::Failed(failure) => Some(failure.cause),
+        }
+    }
+
+    /// Whether the node tried to send the event. It does not if the time for the delivery is over, a script fails, or
+    /// it cannot prepare the request. Records from before data format 3 lack `sent`, so the cause decides.
+    pub fn was_sent(&self) -> bool {
+        match self.cause() {
+            Some(Cause::Expired | Cause::Script) => false,
+            Some(Cause::Unknown) => self.sent.is_some() || self.duration > Span::ZERO,
+            _ => true,
+        }
+    }
+
     /// Returns a compact reference to this attempt. The delivery stores the reference to find the attempt's record.
     pub fn to_attempt_ref(&self) -> AttemptMark {
         AttemptMark {
@@ -139,4 +157,7 @@ pub struct AttemptRecord {
     pub effective: bool,
     /// When the next attempt is due, if this attempt scheduled a retry.
     pub next_due: Option<Timestamp>,
+    /// The attempt that this one displaced from the delivery's full list of attempts, from data format 4 on. An erasure
+    /// follows these references to the older records.
+    pub displaced: Option<AttemptMark>,
 }

@@ -22,9 +22,9 @@ pub struct DeadLetter {
     pub run: Run,
     /// Why the delivery is no longer retried.
     pub reason: DeathReason,
-    /// The cause of the last attempt's failure.
+    /// The cause of the last attempt's failure, or of the destination's failure that kept the delivery waiting.
     pub cause: Cause,
-    /// The status code of the last attempt.
+    /// The status code of that failure.
     pub status: Option<u16>,
     /// The error message of the last attempt.
     pub detail: String,

@@ -36,7 +36,7 @@ pub enum Cause {
     TooLarge,
     /// The event failed because of another event in its batch.
     FailedWithBatch,
-    /// The event expired before it was sent.
+    /// The event expired or its retry window ended; nothing was sent.
     Expired,
     /// A filter or a transform failed; nothing was sent.
     Script,

@@ -10,7 +10,7 @@ pub enum DeathReason {
     Permanent,
     /// The policy's last retry failed too.
     AttemptsExhausted,
-    /// The next retry would have been after the end of the retry window.
+    /// The retry window ended before the next attempt.
     WindowExhausted,
 }
 

@@ -5,12 +5,13 @@ use pushrail_api::private::SEALED;
 use pushrail_api::v1::{Attempt, ListAttemptsRequest};
 
 use crate::attempts::{AttemptFilters, describe_failure};
+use crate::change_args::linearizable_consistency;
 use crate::connection_args::parse_non_empty;
 use crate::error::CliError;
 use crate::export::{self, ExportPage, ExportRow};
 use crate::format;
 use crate::json;
-use crate::session::Session;
+use crate::session::{ErrorContext as _, Session};
 
 /// The arguments of `attempts export`. The time range selects attempts by when they were recorded, not when they
 /// started, so exporting a past range again finds no new attempts.
@@ -21,17 +22,31 @@ pub(crate) struct ExportAttemptsArgs {
     /// Only attempts for events of this type
     #[arg(long = "type", value_name = "TYPE", value_parser = parse_non_empty)]
     event_type: Option<String>,
+    /// Include the payloads that transforms produced. Those of private events stay encrypted (requires --format ndjson)
+    #[arg(long)]
+    payloads: bool,
     #[command(flatten)]
     export: export::ExportFlags,
 }
 
 pub(super) async fn run(session: &Session, export: ExportAttemptsArgs) -> Result<(), CliError> {
+    if export.payloads && export.export.is_csv() {
+        return Err(CliError::usage("export", "--payloads requires --format ndjson"));
+    }
     let request = ListAttemptsRequest {
         event_type: export.event_type.unwrap_or_default(),
         by_record: true,
+        payloads: export.payloads,
         ..export.filters.into_request()
     };
-    let description = format!("attempts of {}", pushrail_api::json::of(&request));
+    let mut filters = pushrail_api::json::of(&request);
+    if request.payloads {
+        check_payloads_supported(session, &request.tenant).await?;
+    } else if let Some(filters) = filters.as_object_mut() {
+        // An export that an earlier version started can be resumed only if its description is unchanged.
+        filters.retain(|name, _| name != "payloads");
+    }
+    let description = format!("attempts of {filters}");
     let fetch = async |client: &pushrail_api::Client, page_request: export::PageRequest| {
         let response = client
             .list_attempts(ListAttemptsRequest {
@@ -57,6 +72,24 @@ pub(super) async fn run(session: &Session, export: ExportAttemptsArgs) -> Result
         fetch,
     )
     .await
+}
+
+/// Fails if the node is of an earlier version, which would omit the payloads without an error.
+async fn check_payloads_supported(session: &Session, tenant: &str) -> Result<(), CliError> {
+    let probe = session.client.list_attempts(ListAttemptsRequest {
+        tenant: tenant.to_owned(),
+        page_size: 1,
+        consistency: linearizable_consistency(),
+        ..ListAttemptsRequest::default()
+    });
+    if probe.await.with_action(|| "export".to_owned())?.supports_payloads {
+        Ok(())
+    } else {
+        Err(CliError::new(
+            "export",
+            "the node is too old for --payloads; upgrade it",
+        ))
+    }
 }
 
 impl ExportRow for Attempt {
@@ -108,7 +141,11 @@ impl ExportRow for Attempt {
             class,
             cause,
             self.status.map(|status| status.to_string()).unwrap_or_default(),
-            describe_failure(self),
+            format!(
+                "{}{}",
+                if self.not_sent { "not sent: " } else { "" },
+                describe_failure(self)
+            ),
             self.detail.clone(),
             if self.excerpt_sealed {
                 SEALED.to_owned()

@@ -87,12 +87,11 @@ async fn follow_attempts(session: &Session, mut request: ListAttemptsRequest) ->
 fn format_line(times: &TimeFormatter, attempt: &Attempt) -> String {
     let outcome = match &attempt.failure {
         None => "delivered".to_owned(),
+        Some(_) if attempt.not_sent => "not sent".to_owned(),
         Some(failure) => format::humanize_enum_name(&format::cause(failure.cause)),
     };
     let status = attempt.status.map_or("-".to_owned(), |status| status.to_string());
-    let took = times::duration_from_proto(attempt.took)
-        .map(times::format_duration)
-        .unwrap_or_default();
+    let took = super::format_took(attempt);
     let prefix = format!(
         "{}  {outcome:9}  {status:>3}  {took:>7}",
         times.format_without_offset(attempt.recorded)

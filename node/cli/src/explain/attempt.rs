@@ -31,9 +31,13 @@ pub(super) fn write_attempt(
     let took = times::duration_from_proto(attempt.took)
         .map(times::format_duration)
         .unwrap_or_default();
+    let (number, took) = if attempt.not_sent {
+        ("-".to_owned(), String::new())
+    } else {
+        (format!("#{}", attempt.number), format!(", took {took}"))
+    };
     text.push_str(&format!(
-        "  #{:<2} {}  {status}{}, took {took}, by node {}\n",
-        attempt.number,
+        "  {number:<3} {}  {status}{}{took}, by node {}\n",
         times.format_time(attempt.started),
         attempts::describe_outcome(attempt),
         attempt.node
@@ -73,7 +77,10 @@ pub(super) fn write_attempt(
         let status_text = attempt
             .status
             .is_some_and(|status| attempt.detail.contains(&status.to_string()));
-        let detail = if status_text || matches!(attempt.detail.as_str(), "" | private::SEALED) {
+        let detail = if status_text
+            || attempt.detail == failure.why
+            || matches!(attempt.detail.as_str(), "" | private::SEALED)
+        {
             String::new()
         } else {
             format!(" ({})", attempt.detail)

@@ -102,7 +102,7 @@ fn explains_routing_attempts_and_next_step() {
         due: proto_timestamp("2026-11-24T12:07:23Z"),
         retry: 2,
         retries_max: 10,
-        locked: String::new(),
+        ..Default::default()
     }));
     let mut ledger = delivery("dlv_2", "ledger", DeliveryState::Dead);
     ledger.attempts = vec![Attempt {
@@ -201,7 +201,7 @@ fn explains_hold_late_attempt_and_replay() {
             due: proto_timestamp("2026-11-24T12:01:00Z"),
             retry: 0,
             retries_max: 10,
-            locked: String::new(),
+            ..Default::default()
         }),
     }));
     let mut text = String::new();
@@ -276,7 +276,7 @@ fn due_attempt_is_marked_maybe_running() {
         due: proto_timestamp("2026-11-24T12:03:01Z"),
         retry: 0,
         retries_max: 10,
-        locked: String::new(),
+        ..Default::default()
     }));
     let mut text = String::new();
 
@@ -300,6 +300,7 @@ fn attempt_awaiting_key_is_marked_blocked() {
         retry: 0,
         retries_max: 10,
         locked: "on node 3, there is no such key".to_owned(),
+        ..Default::default()
     }));
     let mut text = String::new();
 

@@ -75,6 +75,7 @@ pub(crate) fn attempt_to_proto(
         excerpt_sealed: observed.excerpt_sealed,
         destination_version: attempt.sent.map(|sent| sent.destination_version),
         request: None,
+        not_sent: !attempt.was_sent(),
         sent_payload: sent.and_then(|sent| payload_for_response(&sent.body)),
         sent_request: sent.and_then(|sent| payload_for_response(&sent.request)),
         sent_sealed: sent.is_some_and(|sent| sent.body.is_encrypted()),

@@ -14,11 +14,11 @@ use pushrail_adapters::{registry, retry_statuses, rules};
 use pushrail_machine::query;
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_model::attempt::{Attempt, BatchRejection, RequestProvenance};
-use pushrail_model::delivery::DeliveryKey;
+use pushrail_model::delivery::{DeliveryKey, DeliveryState};
 use pushrail_model::destination::Destination;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{AttemptNumber, DeliveryId, Epoch, EventSeq, NodeId, Run};
-use pushrail_model::outcome::{Failure, FailureClass, Observed, Outcome};
+use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed, Outcome};
 use pushrail_model::retry::Jitter;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
@@ -68,6 +68,8 @@ pub(crate) struct AttemptBatch {
     /// Whether the retry window of these deliveries ended while the destination was failing. If so, they become dead
     /// letters without being sent.
     pub(crate) retry_window_expired: bool,
+    /// Whether the destination is slowed down because it throttled a request.
+    pub(crate) is_slowed: bool,
     /// Whether the data format lets attempts record the destination's version.
     pub(crate) records_version: bool,
 }
@@ -161,9 +163,7 @@ pub(crate) async fn run_attempts(
                 ))
                 .await
             }
-            _ if job.retry_window_expired => {
-                failed(SendResult::for_expired_event(RETRY_WINDOW_EXPIRED)).await
-            }
+            _ if job.retry_window_expired => build_window_expiry(context, &job, due, start),
             (Err(invalid), _) => failed(SendResult::for_invalid_config(invalid)).await,
             (Ok(_), Err(reason)) => build_withheld_attempt(context, &job, due, start, &reason),
             (Ok(_), Ok(outgoing)) => {
@@ -349,6 +349,27 @@ async fn should_split_on_unknown_code(
     failed.len() > 1 && (is_final || unknown_code::has_repeated_unknown_error(context, job, &failed).await)
 }
 
+/// Creates the record for a delivery whose retry window ended while it waited for the circuit breaker.
+fn build_window_expiry(
+    context: &AttemptContext,
+    job: &AttemptBatch,
+    due: &DueDelivery,
+    start: Timestamp,
+) -> Attempt {
+    let outcome = Outcome::Failed(Failure {
+        class: FailureClass::Transient,
+        cause: Cause::Expired,
+        disables: false,
+        slow_down: false,
+        why: RETRY_WINDOW_EXPIRED.to_owned(),
+    });
+    let observed = SendResult::for_expired_event(RETRY_WINDOW_EXPIRED).observed;
+    Attempt {
+        verdict: Verdict::DeadLetter(DeathReason::WindowExhausted),
+        ..build_attempt(context, job, due, start, Span::ZERO, outcome, observed)
+    }
+}
+
 /// Creates the attempt record for a delivery that is not being sent to the destination.
 fn build_withheld_attempt(
     context: &AttemptContext,
@@ -395,8 +416,14 @@ async fn attempt_from_reply(
     let outcome = classify_reply(job, &reply);
     let mut attempt = build_attempt(context, job, due, start, took, outcome, reply.observed);
     if attempt.verdict == Verdict::DeadLetter(DeathReason::WindowExhausted)
-        && let Some(now) = current_destination(context, job, due).await
+        && let Some(mut now) = current_destination(context, job, due).await
     {
+        if job.is_slowed
+            && let DeliveryState::Scheduled { due } = due.delivery.state
+        {
+            // The wait for a slowed destination must not cost the delivery its next retry.
+            now.spec.retry.window = now.spec.retry.window.plus(start.since(due));
+        }
         attempt.verdict = decide_verdict(due, &now, &attempt);
     }
     if let Outcome::Failed(failure) = &mut attempt.outcome
@@ -540,6 +567,8 @@ fn record_metrics(job: &AttemptBatch, due: &DueDelivery, attempt: &Attempt) {
     };
     counter!(ATTEMPTS_TOTAL, "kind" => kind, "outcome" => outcome, "class" => class, "cause" => cause)
         .increment(1);
-    histogram!(ATTEMPT_DURATION_SECONDS, "kind" => kind, "outcome" => outcome)
-        .record(took.as_duration().as_secs_f64());
+    if attempt.was_sent() {
+        histogram!(ATTEMPT_DURATION_SECONDS, "kind" => kind, "outcome" => outcome)
+            .record(took.as_duration().as_secs_f64());
+    }
 }

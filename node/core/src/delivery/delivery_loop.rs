@@ -10,7 +10,7 @@ use metrics::gauge;
 use pushrail_adapters::spec::BatchLimits;
 use pushrail_machine::query;
 use pushrail_machine::store::StoreError;
-use pushrail_model::destination::DestinationSpec;
+use pushrail_model::delivery::NEVER;
 use pushrail_model::format::FORMAT_V3;
 use pushrail_model::hint::{Hint, QueueKey};
 use pushrail_model::ids::LogIndex;
@@ -26,13 +26,13 @@ use crate::convert;
 use crate::delivery::attempt::AttemptBatch;
 use crate::delivery::backlog::ScheduleRow;
 use crate::delivery::batching::BatchCollector;
-use crate::delivery::circuit_breaker::PacingLimits;
 use crate::delivery::inspect::{DueRowStatus, inspect_due_row};
 use crate::delivery::launch::AttemptLauncher;
 use crate::delivery::link_cache::{DestinationClientCache, OpenClientResult};
 use crate::delivery::load::{LoadMeter, ThreadTimes};
 use crate::delivery::message::{LoopMessage, ShutdownDeadlines};
 use crate::delivery::owned_shards::OwnedShards;
+use crate::delivery::pacing::PacingLimits;
 use crate::delivery::queue::{DeliveryQueue, QueueStep};
 use crate::delivery::verdict;
 use crate::metrics::{ATTEMPTS_IN_FLIGHT, OLDEST_PENDING_AGE_SECONDS, PENDING, SHARDS_OWNED, UNRECORDED};
@@ -65,13 +65,6 @@ pub(crate) struct DeliveryLoop {
     // Whether the cluster has reached data format 3. The format never decreases, so it is not checked again once this
     // is true.
     records_version: bool,
-}
-
-fn pacing_limits(spec: &DestinationSpec) -> PacingLimits {
-    PacingLimits {
-        rate: convert::destination::effective_rate_limit(spec),
-        longest_delay: spec.retry.longest_delay(),
-    }
 }
 
 /// The work that remains after a round.
@@ -164,10 +157,15 @@ impl DeliveryLoop {
 
     fn on_hint(&mut self, notice: HintEvent) {
         match notice {
-            HintEvent::Hint(Hint::Due { queue, due, only }) => match only {
-                Some(seq) => self.queue.add_due_row(queue, (due, seq)),
-                None => self.queue.mark_due(queue, due),
-            },
+            HintEvent::Hint(Hint::Due { queue, due, only }) => {
+                if due != NEVER {
+                    self.queue.set_lacks_untried_event(queue, false);
+                }
+                match only {
+                    Some(seq) => self.queue.add_due_row(queue, (due, seq)),
+                    None => self.queue.mark_due(queue, due),
+                }
+            }
             HintEvent::Hint(Hint::Health { .. }) => {}
             HintEvent::Hint(Hint::Destination { queue }) => self.queue.resume_destination(queue),
             HintEvent::Hint(Hint::Shard(shard)) => {
@@ -194,7 +192,7 @@ impl DeliveryLoop {
             } => {
                 timing.overhead += at.elapsed();
                 self.load.record_request(queue.shard, delivered, timing);
-                self.queue.finish_request(queue, slots, result, now);
+                self.queue.finish_request(queue, slots, result.as_ref(), now);
                 for delivery in returned {
                     self.queue.requeue(queue, delivery);
                 }
@@ -289,7 +287,13 @@ impl DeliveryLoop {
             self.queue.hold_destination(queue, row);
             return Ok(());
         }
-        let row = self.choose_delivery_to_start(view, queue, row, now)?;
+        let oldest = row;
+        let row = self.choose_delivery_to_start(view, queue, oldest, now)?;
+        if self.queue.next_allowed_at(queue) > now {
+            // Only an untried event could have skipped the pause between probes, and there is none.
+            self.queue.rewind_to(queue, oldest, now);
+            return Ok(());
+        }
         match inspect_due_row(view, self.launcher.context.node, queue, row, now)? {
             DueRowStatus::Due(due, epoch) => {
                 let link = match self.links.get_or_open(view, queue, &due.destination, now)? {
@@ -306,11 +310,13 @@ impl DeliveryLoop {
                 };
                 self.records_version = self.records_version || query::data_format(view)? >= FORMAT_V3;
                 let is_probing = self.queue.is_probing(queue);
+                let is_slowed = self.queue.is_slowed(queue);
                 let batch = link
                     .as_ref()
                     .map_or(BatchLimits::SINGLE, |ready| ready.link.batch_limits());
-                let rate = usize::try_from(pacing_limits(&due.destination.spec).rate).unwrap_or(usize::MAX);
-                let batch = match (is_probing, rate) {
+                let rate = usize::try_from(PacingLimits::from_spec(&due.destination.spec).rate)
+                    .unwrap_or(usize::MAX);
+                let batch = match (is_probing || row != oldest, rate) {
                     (true, _) => BatchLimits::SINGLE,
                     (false, 0) => batch,
                     // A batch contains at most as many events as the rate limit allows in one second.
@@ -347,7 +353,8 @@ impl DeliveryLoop {
                 if let Some(spec) = spec
                     && !retry_window_expired
                 {
-                    self.queue.record_sent(queue, due.len(), pacing_limits(spec), now);
+                    self.queue
+                        .record_sent(queue, due.len(), PacingLimits::from_spec(spec), now);
                 }
                 self.queue
                     .mark_started(queue, &batch.rows, concurrency, slots, now);
@@ -367,10 +374,11 @@ impl DeliveryLoop {
                     epoch,
                     decided_at: now,
                     retry_window_expired,
+                    is_slowed,
                     records_version: self.records_version,
                 };
                 // A delay under a rate limit is intentional, so it does not count as lateness.
-                let late = if rate == 0 {
+                let late = if rate == 0 && !is_slowed {
                     now.since(row.0).as_duration()
                 } else {
                     Duration::ZERO
@@ -398,8 +406,10 @@ impl DeliveryLoop {
             return Ok(row);
         }
         let untried = query::due::newest_unattempted_delivery(view, queue, now, UNTRIED_ROWS)?;
-        let untried = untried.filter(|untried| *untried > row && !self.queue.is_unrecorded(queue, untried.1));
-        if untried.is_some() {
+        let untried =
+            untried.filter(|untried| *untried >= row && !self.queue.is_unrecorded(queue, untried.1));
+        self.queue.set_lacks_untried_event(queue, untried.is_none());
+        if untried > Some(row) {
             self.queue.put_back_row(queue, row);
         }
         Ok(untried.unwrap_or(row))

@@ -8,18 +8,18 @@ use std::time::{Duration, Instant};
 use pushrail_model::attempt::Attempt;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::LogIndex;
-use pushrail_model::outcome::{Cause, Failure, FailureClass, Outcome};
+use pushrail_model::outcome::Outcome;
 use pushrail_raft::replica::ProposalUrgency;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio_util::sync::CancellationToken;
 
 use crate::delivery::attempt::{self, AttemptBatch, AttemptContext};
-use crate::delivery::circuit_breaker::RequestHealthSignal;
 use crate::delivery::fence::FenceTracker;
 use crate::delivery::load::RequestTiming;
 use crate::delivery::message::{DeliveryToRequeue, LoopMessage};
 use crate::delivery::recorder::{CompletedAttempt, RecorderHandle};
+use crate::delivery::request_result::RequestResult;
 
 /// The shared handles that are needed to send a request to a destination and record its attempts.
 pub(crate) struct AttemptLauncher {
@@ -52,7 +52,7 @@ impl AttemptLauncher {
             messages: self.messages.clone(),
             queue,
             slots,
-            result: RequestHealthSignal::Unknown,
+            result: None,
             returned: Vec::new(),
             delivered: 0,
             timing: RequestTiming {
@@ -71,7 +71,7 @@ impl AttemptLauncher {
             tokio::select! {
                 (attempts, returned) = attempt::run_attempts(&context, job, fence_guard) => {
                     guard.returned = returned;
-                    guard.result = health_signal_from_attempts(&attempts);
+                    guard.result = RequestResult::from_attempts(&attempts);
                     guard.delivered = attempts.iter().filter(|attempt| attempt.outcome == Outcome::Delivered).count();
                     guard.timing.took = started_at.elapsed();
                     // Order: drop the guard first, which tells the delivery loop that the request has ended. The loop
@@ -94,38 +94,12 @@ fn disables_destination(attempt: &Attempt) -> bool {
     matches!(&attempt.outcome, Outcome::Failed(failure) if failure.disables)
 }
 
-/// Uses the attempts of one request to determine whether the destination works. The destination counts as failing only
-/// if every event that was sent failed transiently. Events that expired or were stopped by a script are ignored,
-/// because they were never sent.
-fn health_signal_from_attempts(attempts: &[Attempt]) -> RequestHealthSignal {
-    let failures = attempts.iter().map(|attempt| match &attempt.outcome {
-        Outcome::Delivered => None,
-        Outcome::Failed(failure) => Some(failure),
-    });
-    let mut sent = failures
-        .filter(|failure| {
-            failure.is_none_or(|failure| !matches!(failure.cause, Cause::Expired | Cause::Script))
-        })
-        .peekable();
-    match sent.peek() {
-        None => RequestHealthSignal::Unknown,
-        Some(_) => {
-            let is_transient = |failure: &Failure| failure.class == FailureClass::Transient;
-            if sent.all(|failure| failure.is_some_and(is_transient)) {
-                RequestHealthSignal::Failed
-            } else {
-                RequestHealthSignal::Succeeded
-            }
-        }
-    }
-}
-
 /// A guard that, when dropped, tells the delivery loop that a request to a destination has ended.
 struct RequestEndGuard {
     messages: UnboundedSender<LoopMessage>,
     queue: QueueKey,
     slots: usize,
-    result: RequestHealthSignal,
+    result: Option<RequestResult>,
     // The deliveries to requeue. The list is empty after a panic, because starting the same deliveries again on this
     // node could repeat the panic.
     returned: Vec<DeliveryToRequeue>,
@@ -138,7 +112,7 @@ impl Drop for RequestEndGuard {
         let message = LoopMessage::RequestEnded {
             queue: self.queue,
             slots: self.slots,
-            result: self.result,
+            result: self.result.take(),
             returned: std::mem::take(&mut self.returned),
             delivered: self.delivered,
             timing: self.timing,

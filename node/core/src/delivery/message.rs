@@ -6,9 +6,9 @@ use pushrail_model::attempt::BatchRejection;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::EventSeq;
 
-use crate::delivery::circuit_breaker::RequestHealthSignal;
 use crate::delivery::load::RequestTiming;
 use crate::delivery::recorder::RecordedDeliveries;
+use crate::delivery::request_result::RequestResult;
 
 /// A message that another task sends to the delivery loop.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(crate) enum LoopMessage {
         queue: QueueKey,
         /// The number of the node's concurrency slots that the request used.
         slots: usize,
-        result: RequestHealthSignal,
+        result: Option<RequestResult>,
         /// Deliveries to start again.
         returned: Vec<DeliveryToRequeue>,
         /// The number of events that the request delivered.

@@ -16,8 +16,9 @@ use pushrail_model::time::Timestamp;
 
 use crate::delivery::backlog::{Backlog, PartialBatch, READ_AHEAD_MIN, ScheduleRow};
 use crate::delivery::backlog_states::{BacklogState, BacklogStates};
-use crate::delivery::circuit_breaker::{CircuitBreakers, PacingLimits, RequestHealthSignal};
 use crate::delivery::message::DeliveryToRequeue;
+use crate::delivery::pacing::{Pacer, PacingLimits};
+use crate::delivery::request_result::RequestResult;
 use crate::delivery::round_robin::InFlightSlots;
 use crate::delivery::unrecorded::{UnrecordedDeliveries, UnrecordedDelivery};
 
@@ -64,7 +65,8 @@ pub(crate) struct DeliveryQueue {
     backlogs: BTreeMap<QueueKey, Backlog>,
     states: BacklogStates,
     in_flight: InFlightSlots,
-    breakers: CircuitBreakers,
+    /// The pacing state of the destinations that have a request in flight, a rate limit or recent failures.
+    pacers: HashMap<QueueKey, Pacer>,
     /// The time that was last passed to [`DeliveryQueue::next_step`].
     now: Timestamp,
     unrecorded: UnrecordedDeliveries,
@@ -93,7 +95,7 @@ impl DeliveryQueue {
             backlogs: BTreeMap::new(),
             states: BacklogStates::default(),
             in_flight: InFlightSlots::default(),
-            breakers: CircuitBreakers::default(),
+            pacers: HashMap::new(),
             now: Timestamp::ZERO,
             unrecorded: UnrecordedDeliveries::default(),
             read_ahead_total: 0,
@@ -136,7 +138,7 @@ impl DeliveryQueue {
     /// Resumes scheduling for a destination that was changed. If the destination is still paused or disabled, it is
     /// stopped again when its next delivery is checked.
     pub(crate) fn resume_destination(&mut self, queue: QueueKey) {
-        self.breakers.reset_failures(queue);
+        self.pacers.entry(queue).and_modify(Pacer::reset);
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
             backlog.held = false;
             self.update_backlog_state(queue, None);
@@ -159,7 +161,7 @@ impl DeliveryQueue {
     /// recorded.
     pub(crate) fn drop_shard(&mut self, shard: ShardId) {
         self.shards.remove(&shard);
-        self.breakers.drop_shard(shard);
+        self.pacers.retain(|queue, _| queue.shard != shard);
         self.rejected.retain(|(queue, _), _| queue.shard != shard);
         let queues: Vec<QueueKey> = self.backlogs_in_shard(shard).map(|(queue, _)| queue).collect();
         for queue in queues {
@@ -340,12 +342,33 @@ impl DeliveryQueue {
 
     /// Whether a destination has been failing for so long that it receives only single events as probes.
     pub(crate) fn is_probing(&self, queue: QueueKey) -> bool {
-        self.breakers.is_probing(queue)
+        self.pacers.get(&queue).is_some_and(Pacer::is_probing)
+    }
+
+    /// Whether a destination is slowed down because it throttled a request.
+    pub(crate) fn is_slowed(&self, queue: QueueKey) -> bool {
+        self.pacers
+            .get(&queue)
+            .is_some_and(|pacer| pacer.is_slowed(self.now))
+    }
+
+    /// Returns the earliest time at which anything may be sent to a destination.
+    pub(crate) fn next_allowed_at(&self, queue: QueueKey) -> Timestamp {
+        self.pacers
+            .get(&queue)
+            .map_or(Timestamp::ZERO, Pacer::next_allowed_at)
+    }
+
+    /// Notes whether a destination is known to have no due event that was never attempted.
+    pub(crate) fn set_lacks_untried_event(&mut self, queue: QueueKey, lacks: bool) {
+        if let Some(pacer) = self.pacers.get_mut(&queue) {
+            pacer.lacks_untried_event = lacks;
+        }
     }
 
     /// Whether a destination's next probe should be an event that was never attempted.
     pub(crate) fn should_probe_with_untried_event(&self, queue: QueueKey) -> bool {
-        self.breakers.should_probe_with_untried_event(queue)
+        self.pacers.get(&queue).is_some_and(Pacer::prefers_untried_event)
     }
 
     /// Notes that a [`QueueStep::Start`] is about to send `events` events to a destination with these limits. Call this
@@ -357,7 +380,10 @@ impl DeliveryQueue {
         limits: PacingLimits,
         now: Timestamp,
     ) {
-        self.breakers.record_sent(queue, events, limits, now);
+        self.pacers
+            .entry(queue)
+            .or_default()
+            .record_sent(events, limits, now);
     }
 
     /// Notes the end of a request, which frees its concurrency slots. Its deliveries stay unrecorded until
@@ -366,11 +392,16 @@ impl DeliveryQueue {
         &mut self,
         queue: QueueKey,
         slots: usize,
-        result: RequestHealthSignal,
+        result: Option<&RequestResult>,
         now: Timestamp,
     ) {
         self.in_flight.remove(queue, slots);
-        self.breakers.record_result(queue, result, now);
+        if let Some(pacer) = self.pacers.get_mut(&queue) {
+            pacer.record_result(result);
+            if pacer.is_idle(now) && self.in_flight.used_by_destination(queue) == 0 {
+                self.pacers.remove(&queue);
+            }
+        }
         self.update_backlog_state(queue, Some(now));
     }
 
@@ -470,7 +501,7 @@ impl DeliveryQueue {
             return;
         }
         let head = backlog.first_due_time().filter(|_| !backlog.held);
-        let allowed_at = self.breakers.next_allowed_at(queue);
+        let allowed_at = self.next_allowed_at(queue);
         if let Some(due) = head
             && allowed_at > now.unwrap_or(self.now)
             && !self.in_flight.is_destination_at_limit(queue)

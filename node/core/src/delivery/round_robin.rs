@@ -76,7 +76,8 @@ impl InFlightSlots {
             .is_some_and(|destination| destination.in_flight >= destination.concurrency)
     }
 
-    fn used_by_destination(&self, queue: QueueKey) -> usize {
+    /// The number of a destination's requests in flight.
+    pub(crate) fn used_by_destination(&self, queue: QueueKey) -> usize {
         self.destinations
             .get(&queue)
             .map_or(0, |destination| destination.in_flight)

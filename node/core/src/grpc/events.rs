@@ -23,6 +23,7 @@ use pushrail_raft::state::view::Freshness;
 use tonic::Request;
 
 use crate::convert;
+use crate::delivery::waits::{self, ATTEMPTS_READ_MAX, Wait};
 use crate::grpc::deliveries::selected;
 use crate::grpc::events::explain::{DestinationContext, ExplainInput};
 use crate::grpc::request_heads::RequestReconstructor;
@@ -198,18 +199,23 @@ fn read_explain_input(
     else {
         return Ok(None);
     };
+    let now = query::cluster_time(view)?.max(state_now);
+    let attempts_max = ATTEMPTS_READ_MAX.div_ceil(explained.deliveries.len().max(1));
     let mut heads = RequestReconstructor::new(view);
     let contexts = explained
         .deliveries
         .iter()
         .map(|delivery| {
             let requests = heads.for_delivery(&delivery.attempts, &explained.event)?;
-            destination_context(view, tenant, &delivery.destination, requests)
+            Ok(DestinationContext {
+                wait: waits::for_delivery(view, delivery, attempts_max, now)?,
+                ..destination_context(view, tenant, &delivery.destination, requests)?
+            })
         })
         .collect::<Result<Vec<_>, StoreError>>()?;
     Ok(Some(ExplainInput {
         routes: read_route_versions(view, tenant, &explained.event)?,
-        now: query::cluster_time(view)?.max(state_now),
+        now,
         explained,
         contexts,
     }))
@@ -228,6 +234,7 @@ pub(super) fn destination_context(
         ownership: assignment::for_shard(view, destination.shard)?,
         retention: tenant.retention,
         locked: String::new(),
+        wait: Wait::default(),
         requests,
     })
 }

@@ -3,7 +3,8 @@
 //!
 //! Invariant: a test is not recorded, retried or counted as a delivery, and its result never contains the credential.
 //!
-//! A successful test ends the backoff between the single-event probes that are sent to a failing destination.
+//! A successful test ends the backoff between the single-event probes that are sent to a failing destination, and
+//! clears the failures from its health.
 
 mod draft;
 
@@ -16,13 +17,13 @@ use pushrail_adapters::http::preview::RequestPreview;
 use pushrail_adapters::send::{GRACE, send_catching_panics};
 use pushrail_adapters::spec::DestinationFamily;
 use pushrail_adapters::{registry, retry_statuses, rules};
-use pushrail_machine::command::{Command, RewrapCredentials, RewrappedCredential};
-use pushrail_machine::query::{attempts, config};
+use pushrail_machine::command::{ClearFault, Command, RewrapCredentials, RewrappedCredential};
+use pushrail_machine::query::{config, health};
 use pushrail_machine::store::StoreReader;
 use pushrail_model::destination::{Destination, DestinationSpec};
 use pushrail_model::event::{EventDetails, EventType};
+use pushrail_model::health::Reason;
 use pushrail_model::ids::{AttemptNumber, DeliveryId, DestinationId, EventId, EventSeq, TenantId, TenantNo};
-use pushrail_model::limits::{FAILING_FOR, FAILURES_MAX};
 use pushrail_model::outcome::Outcome;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
@@ -31,6 +32,7 @@ use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::state::view::Freshness;
 use tracing::debug;
 
+use crate::delivery::waits::{self, ATTEMPTS_READ_MAX};
 use crate::issuer;
 use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, ObjectType};
@@ -41,6 +43,8 @@ const TESTS_MAX: usize = 32;
 /// The maximum number of times that one test is tried. A test is tried again if its driver process is replaced, or if
 /// no spare process is free.
 const TRIES_MAX: usize = 5;
+/// How long a successful test waits for the failures to be cleared. A test must also work without a leader.
+const CLEAR_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// On whose behalf a test event is sent. The portal passes this value in a request extension, so an external caller
 /// cannot set it.
@@ -98,7 +102,7 @@ pub(crate) struct DestinationTestResult {
     pub(crate) outcome: Outcome,
     /// How long the request took.
     pub(crate) took: Span,
-    /// The consistency token of the state that the destination was read from.
+    /// The consistency token of the state that the destination was read from, or in which its fault was cleared.
     pub(crate) token: ConsistencyToken,
 }
 
@@ -119,25 +123,26 @@ impl ApiOperations {
             .try_acquire(tenant.as_str(), 1)
             .ok_or_else(too_many_tests_error)?;
         let destination_id = id.clone();
+        let state_time = self.replica().lease().state_time_now();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             let Some(destination) = config::destination(view, tenant, &destination_id)? else {
                 return Ok(None);
             };
             let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
-            let only_fails = attempts::recent_requests_failed_transiently(
-                view,
-                tenant_key,
-                destination.number,
-                FAILURES_MAX,
-                FAILING_FOR,
-            )?;
-            Ok(Some((destination, tenant_key, only_fails)))
+            let inputs = health::read_inputs(view, tenant_key.0, tenant.number, &destination, state_time)?;
+            let pacer =
+                waits::estimate_pacer(view, tenant.number, &destination, ATTEMPTS_READ_MAX, state_time)?;
+            let is_failing = inputs.latest.failures > 0 || pacer.is_probing();
+            let has_fault =
+                inputs.latest.failures > 0 || inputs.expired || inputs.evaluate().1 == Reason::Rate;
+            Ok(Some((destination, tenant_key, is_failing, has_fault)))
         };
         let queried = self.query_tenant(freshness, &tenant, query).await?;
-        let (destination, tenant_key, is_failing) = queried.value.ok_or_else(|| ApiError::NotFound {
-            object_type: ObjectType::Destination,
-            id: id.to_string(),
-        })?;
+        let (destination, tenant_key, is_failing, has_fault) =
+            queried.value.ok_or_else(|| ApiError::NotFound {
+                object_type: ObjectType::Destination,
+                id: id.to_string(),
+            })?;
         // Order: check `is_paused_after_restore` after reading the destination. A node without any state may have received a
         // restored cluster's state during that read.
         if self.replica().is_paused_after_restore() {
@@ -159,14 +164,35 @@ impl ApiOperations {
         if outcome == Outcome::Delivered && is_failing {
             self.reset_backoff(tenant_key, &destination);
         }
+        let mut token = queried.token;
+        if outcome == Outcome::Delivered && has_fault {
+            token = self.clear_fault(tenant_key, &destination).await.unwrap_or(token);
+        }
         Ok(DestinationTestResult {
             event_id,
             request,
             reply,
             outcome,
             took,
-            token: queried.token,
+            token,
         })
+    }
+
+    /// Clears the failures from a destination's health. If that fails, as it does before data format 4, the next
+    /// successful delivery clears them.
+    async fn clear_fault(
+        &self,
+        (partition, tenant): (Partition, TenantNo),
+        destination: &Destination,
+    ) -> Option<ConsistencyToken> {
+        let command = Command::ClearFault(ClearFault {
+            partition,
+            tenant,
+            destination: destination.number,
+            version: destination.version,
+        });
+        let deadline = tokio::time::Instant::now() + CLEAR_TIMEOUT;
+        Some(self.propose(command, deadline).await.ok()?.token)
     }
 
     /// Makes the shard's owner stop backing off from a failing destination and send at full speed again. Any change to

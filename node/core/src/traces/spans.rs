@@ -142,7 +142,11 @@ impl Tracer {
         let start_time = SystemTime::UNIX_EPOCH + Duration::from_micros(attempt.start.0);
         self.queue.push(SpanData {
             name: format!("deliver {}", due.destination.spec.kind).into(),
-            span_kind: SpanKind::Client,
+            span_kind: if attempt.was_sent() {
+                SpanKind::Client
+            } else {
+                SpanKind::Internal
+            },
             start_time,
             end_time: start_time + attempt.duration.as_duration(),
             links,

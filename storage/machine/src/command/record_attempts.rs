@@ -8,7 +8,7 @@ use pushrail_model::destination::DestinationState;
 use pushrail_model::format;
 use pushrail_model::ids::Epoch;
 use pushrail_model::limits;
-use pushrail_model::outcome::Outcome;
+use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::response::{RecordResult, Response};
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
@@ -72,11 +72,18 @@ fn record_attempt(
     if attempts::is_recorded(context.txn, &delivery, attempt)? {
         return Ok(RecordResult::Repeated);
     }
-    if !attempt_fits_delivery_history(attempt, &delivery) {
+    // Before data format 4, a delivery that waits for an earlier event has never been due, so it cannot have been
+    // attempted. From that format on, it may have given way to a replayed event while it was in flight.
+    let waits = attempt.run == delivery.run && delivery.state == (DeliveryState::Scheduled { due: NEVER });
+    if (waits && context.format < format::FORMAT_V4) || !attempt_fits_delivery_history(attempt, &delivery) {
         return Ok(RecordResult::Unknown);
     }
     let target = destination_context(context, attempt)?;
     let epoch = context.shard_epoch(target.queue.shard)?;
+    if waits {
+        // The time spent waiting does not count towards the retry window.
+        delivery.first_due = delivery.first_due.max(context.now);
+    }
 
     let step = next_transition(attempt, &delivery, epoch, target, context.now);
     if attempt.verdict.is_cancellation() && step == DeliveryTransition::Nothing {
@@ -137,7 +144,10 @@ fn record_attempt(
             disable_destination_if_required(context, attempt)?;
         }
         DeliveryTransition::DeadLetter(reason) => {
-            delivery.attempts_made = attempt.number.0;
+            // The record of an expiry describes no attempt.
+            if context.format < format::FORMAT_V4 || attempt.cause() != Some(Cause::Expired) {
+                delivery.attempts_made = attempt.number.0;
+            }
             lifecycle::move_to_dead_letters(context, target, key, delivery, reason, attempt)?;
             disable_destination_if_required(context, attempt)?;
         }
@@ -218,11 +228,6 @@ fn can_mark_delivered(state: DeliveryState) -> bool {
 /// really have made the attempt. Within a run, attempts are numbered without gaps.
 fn attempt_fits_delivery_history(attempt: &Attempt, delivery: &Delivery) -> bool {
     let number = attempt.number.0;
-    if attempt.run == delivery.run && delivery.state == (DeliveryState::Scheduled { due: NEVER }) {
-        // The delivery is waiting for an earlier delivery with the same ordering key. It has never been due, so it
-        // cannot have been attempted.
-        return false;
-    }
     if attempt.run == delivery.run {
         return (1..=delivery.attempts_made + 1).contains(&number);
     }

@@ -3,13 +3,11 @@
 
 mod failed;
 
-use std::collections::BTreeSet;
-
 use pushrail_model::attempt::{Attempt, AttemptRecord};
 use pushrail_model::delivery::{AttemptMark, Delivery, DeliveryKey};
 use pushrail_model::event::{Event, EventType};
 use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
-use pushrail_model::outcome::{Cause, FailureClass, Outcome};
+use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 
@@ -239,52 +237,6 @@ impl AttemptFilter {
                 .status
                 .is_none_or(|expected| Some(expected) == attempt.observed.status)
     }
-}
-
-/// Whether a destination's latest requests all failed transiently. Returns `true` only if at least `exchanges` requests
-/// failed in a row, over a period of at least `time`. This function reads at most 500 attempts.
-pub fn recent_requests_failed_transiently(
-    read: &dyn StoreReader,
-    tenant_key: (Partition, TenantNo),
-    destination: DestinationNo,
-    exchanges: u32,
-    time: Span,
-) -> Result<bool, StoreError> {
-    const ATTEMPTS: usize = 500;
-    let filter = AttemptFilter {
-        destination: Some(destination),
-        ..AttemptFilter::default()
-    };
-    let mut budget = PageBudget {
-        rows: ATTEMPTS,
-        reads: ATTEMPTS,
-    };
-    let newest = list(
-        read,
-        tenant_key,
-        &filter,
-        Direction::Descending,
-        None,
-        &mut budget,
-    )?;
-    let last = newest.rows.first().map(|record| record.attempt.start);
-    let mut seen = BTreeSet::new();
-    for AttemptRecord { attempt, .. } in &newest.rows {
-        let is_transient =
-            matches!(&attempt.outcome, Outcome::Failed(failure) if failure.class == FailureClass::Transient);
-        if !is_transient {
-            return Ok(false);
-        }
-        let first = attempt
-            .exchange
-            .map_or(attempt.delivery.seq, |exchange| exchange.first);
-        seen.insert((first, attempt.start));
-        let lasts = last.is_some_and(|last| last.since(attempt.start) >= time);
-        if lasts && seen.len() >= exchanges as usize {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }
 
 /// Lists a tenant's attempts by start time. `from` is the previous page's `next`.

@@ -1,10 +1,13 @@
 //! Tests the disabling of destinations that fail for days, and what happens to their waiting deliveries.
 
-use pushrail_machine::command::{Command, DesiredState, DisableDestination, MoveKind, SetDestinationState};
+use pushrail_machine::command::{
+    Command, DesiredState, DisableDestination, MoveKind, RaiseFormat, SetDestinationState,
+};
 use pushrail_machine::query::upkeep::{failing, held, tenant_retentions};
 use pushrail_machine::query::{self, quota};
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
 use pushrail_model::destination::{Destination, DestinationState};
+use pushrail_model::format::{FORMAT_V3, FORMAT_V4};
 use pushrail_model::ids::NodeId;
 use pushrail_model::limits;
 use pushrail_model::outcome::{Cause, FailureClass};
@@ -119,7 +122,14 @@ fn separate_outages_do_not_disable_destination() {
 
 #[test]
 fn held_deliveries_dead_letter_after_retention() {
+    assert_eq!(expire_held_delivery(FORMAT_V3), (Cause::Expired, 21));
+    assert_eq!(expire_held_delivery(FORMAT_V4), (Cause::Server, 20));
+}
+
+/// Returns the dead letter's cause and number of attempts.
+fn expire_held_delivery(format: u32) -> (Cause, u32) {
     let (mut machine, key) = machine_failing_for_days(5);
+    machine.run(Command::RaiseFormat(RaiseFormat { format }));
     let shard = hook_destination(&machine).shard;
     machine.run(samples::shard_move(shard, 0, 1, MoveKind::Give));
     disable(&mut machine);
@@ -150,4 +160,8 @@ fn held_deliveries_dead_letter_after_retention() {
     };
     assert_eq!(delivery.state, dead);
     assert_eq!(find_expired(&machine), []);
+    let letter = query::dead_letters::for_delivery(&machine.store, &key)
+        .unwrap()
+        .unwrap();
+    (letter.cause, letter.attempts_made)
 }

@@ -100,8 +100,7 @@ impl QueueHarness {
     }
 
     fn end_request(&mut self, queue: QueueKey) {
-        self.queue
-            .finish_request(queue, 1, RequestHealthSignal::Succeeded, self.now);
+        self.queue.finish_request(queue, 1, None, self.now);
     }
 
     fn record_attempt(&mut self, queue: QueueKey, row: ScheduleRow) {

@@ -12,6 +12,7 @@ use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::dead_letter;
 use pushrail_model::ids::{DeliveryId, DestinationId, DestinationNo, EventId, TenantId, TenantNo};
 use pushrail_model::limits;
+use pushrail_model::outcome::Cause;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 
@@ -195,5 +196,7 @@ pub(in crate::grpc) fn dead_letter_to_proto(
         status: dead_letter.status.map(u32::from),
         detail: dead_letter.detail.clone(),
         attempts_made: dead_letter.attempts_made,
+        // Running a script that fails counts as an attempt.
+        not_sent: dead_letter.attempts_made <= u32::from(dead_letter.cause == Cause::Script),
     })
 }

@@ -4,18 +4,18 @@ use pushrail_api::v1::{
     Destination, GetDestinationRequest, GetDestinationResponse, ListDestinationsRequest,
     ListDestinationsResponse,
 };
-use pushrail_machine::query::{assignment, attempts, cluster_time, config, counts, health};
+use pushrail_machine::query::{assignment, cluster_time, config, counts, health};
 use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::destination;
 use pushrail_model::ids::{DestinationId, TenantId, TenantNo};
 use pushrail_model::limits;
-use pushrail_model::limits::{FAILING_FOR, FAILURES_MAX};
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::state::view::QueryResult;
 
 use crate::convert;
+use crate::delivery::waits::{self, ATTEMPTS_READ_MAX};
 use crate::grpc::destinations::DestinationsService;
 use crate::grpc::kinds;
 use crate::grpc::page::{PageRequest, truncate_page};
@@ -41,19 +41,18 @@ impl DestinationsService {
             move |view: &dyn StoreReader, tenant: &Tenant| match config::destination(view, tenant, &id)? {
                 Some(destination) => {
                     let found = destination_to_proto(view, tenant, &destination, now)?;
-                    let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
-                    let probing = attempts::recent_requests_failed_transiently(
-                        view,
-                        tenant_key,
-                        destination.number,
-                        FAILURES_MAX,
-                        FAILING_FOR,
-                    )?;
+                    let pacer =
+                        waits::estimate_pacer(view, tenant.number, &destination, ATTEMPTS_READ_MAX, now)?;
+                    let probing = pacer.is_probing();
                     Ok(Some(Destination { probing, ..found }))
                 }
                 None => Ok(None),
             };
-        let queried = self.operations.query_tenant(freshness, &tenant, query).await?;
+        let queried = self
+            .operations
+            .metadata_only()
+            .query_tenant(freshness, &tenant, query)
+            .await?;
         let destination = queried.value.ok_or(ApiError::NotFound {
             object_type: ObjectType::Destination,
             id: request.destination,
@@ -135,7 +134,10 @@ impl DestinationsService {
             }
             Ok((found, end))
         };
-        self.operations.query_tenant(freshness, &tenant, query).await
+        self.operations
+            .metadata_only()
+            .query_tenant(freshness, &tenant, query)
+            .await
     }
 
     async fn list_for_all_tenants(
@@ -179,7 +181,7 @@ impl DestinationsService {
             }
             Ok((found, end))
         };
-        self.operations.query(freshness, query).await
+        self.operations.metadata_only().query(freshness, query).await
     }
 }
 

@@ -17,6 +17,7 @@ use pushrail_model::shard::Ownership;
 use pushrail_model::time::Timestamp;
 
 use crate::convert;
+use crate::delivery::waits::Wait;
 
 /// The maximum number of attempts in an event's explanation. This keeps the response below the message size limit of
 /// gRPC clients.
@@ -49,6 +50,8 @@ pub(in crate::grpc) struct DestinationContext {
     pub(in crate::grpc) retention: Retention,
     /// Why this node cannot decrypt the destination's credential, or an empty string if it can.
     pub(in crate::grpc) locked: String,
+    /// What the delivery waits for.
+    pub(in crate::grpc) wait: Wait,
     /// The request of each of the delivery's attempts, in order.
     pub(in crate::grpc) requests: Vec<Option<v1::RequestHead>>,
 }
@@ -166,6 +169,7 @@ pub(in crate::grpc) fn explain_delivery(
             step: Some(match explained_delivery.blocked_by {
                 Some(event) => Step::Waiting(next_step::Waiting {
                     event: event.to_string(),
+                    until: context.wait.until.and_then(convert::moment),
                 }),
                 None => determine_next_step(
                     &explained_delivery.delivery,
@@ -246,6 +250,8 @@ fn determine_next_step(delivery: &Delivery, destination: &Destination, context: 
         retry: delivery.attempts_made,
         retries_max: destination.spec.retry.retries_max(),
         locked: context.locked.clone(),
+        waits_for: context.wait.reason.into(),
+        waits_until: context.wait.until.and_then(convert::moment),
     };
     let (state, reason) = match &destination.state {
         DestinationState::Active => return Step::Attempt(attempt),
@@ -335,6 +341,7 @@ mod tests {
             ownership: None,
             retention: Retention::default(),
             locked: String::new(),
+            wait: Wait::default(),
             requests: Vec::new(),
         }
     }
@@ -353,7 +360,7 @@ mod tests {
                 due: convert::moment(DUE),
                 retry: 2,
                 retries_max: 10,
-                locked: String::new(),
+                ..Default::default()
             })
         );
     }

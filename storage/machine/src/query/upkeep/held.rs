@@ -34,7 +34,7 @@ pub fn list_disabled_destinations(read: &dyn StoreReader) -> Result<Vec<Destinat
 /// Returns a command that turns deliveries at a disabled destination into dead letters. A delivery qualifies once it
 /// has waited there for as long as its tenant keeps dead letters.
 ///
-/// The command records a failed attempt for each delivery as if `node` had made it. It covers at most
+/// The command records for each delivery that `node` did not send it. It covers at most
 /// [`limits::COMMAND_ATTEMPTS_MAX`] deliveries, so more may remain.
 pub fn plan_held_delivery_dead_letters(
     read: &dyn StoreReader,
@@ -77,7 +77,7 @@ pub fn plan_held_delivery_dead_letters(
             start: now,
             duration: Span::ZERO,
             outcome: Outcome::Failed(Failure {
-                class: FailureClass::Permanent,
+                class: FailureClass::Transient,
                 cause: Cause::Expired,
                 disables: false,
                 slow_down: false,

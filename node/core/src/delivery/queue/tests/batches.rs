@@ -72,9 +72,7 @@ fn batched_rows_start_once_in_one_request() {
         (3, 30)
     );
 
-    harness
-        .queue
-        .finish_request(queue, 3, RequestHealthSignal::Succeeded, harness.now);
+    harness.queue.finish_request(queue, 3, None, harness.now);
     for row in &rows[..30] {
         harness.record_attempt(queue, *row);
     }
@@ -90,9 +88,7 @@ fn rejection_shrinks_batch_until_recorded() {
     harness.start_up_to(1);
     let seq = row(900, 1).1;
 
-    harness
-        .queue
-        .finish_request(queue, 1, RequestHealthSignal::Succeeded, harness.now);
+    harness.queue.finish_request(queue, 1, None, harness.now);
     let rejection = BatchRejection {
         first: seq,
         destination_index: 0,

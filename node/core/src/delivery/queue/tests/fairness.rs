@@ -131,9 +131,7 @@ fn unsent_delivery_is_requeued() {
     harness.publish(queue, [row(900, 1)]);
     harness.start_up_to(9);
 
-    harness
-        .queue
-        .finish_request(queue, 1, RequestHealthSignal::Succeeded, harness.now);
+    harness.queue.finish_request(queue, 1, None, harness.now);
     harness.queue.requeue(queue, unsent_delivery(row(900, 1).1));
 
     assert_eq!(harness.queue.concurrency_slots_in_use(), 0);
