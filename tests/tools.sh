@@ -19,6 +19,8 @@ need_test_packages() {
   have strace || missing+=(strace)
   # age decrypts private payloads, as a customer would.
   have age || missing+=(age)
+  # aiosmtpd is the SMTP server that receives the emails to tenants' contacts.
+  /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null || missing+=(python3-aiosmtpd)
   # Python and npm run the linters, the generated clients and the examples in the docs.
   python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
   have npm || missing+=(npm)

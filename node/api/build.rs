@@ -32,6 +32,7 @@ const FILES: &[&str] = &[
     "pushrail/v1/cluster.proto",
     "pushrail/v1/nodes.proto",
     "pushrail/v1/portal.proto",
+    "pushrail/v1/emails.proto",
     "pushrail/v1/issuer.proto",
     "pushrail/v1/api_keys.proto",
     "pushrail/v1/stats.proto",

@@ -36,6 +36,8 @@ SOUND = {
     "pushrail_scrub_overdue_seconds": ZERO,
     "pushrail_retention_overdue_seconds": ZERO,
     "pushrail_state_unsealed_eras": ZERO,
+    'pushrail_emails_total{outcome="sent"}': "0+1x2880",
+    'pushrail_emails_total{outcome="failed"}': "0+1x2880",
     # One backup is taken, and a later restart resets the metric to 0.
     "pushrail_backup_timestamp_seconds": "0x1999 120000x99 0x780",
     "pushrail_awaits_resume": ZERO,
@@ -66,6 +68,7 @@ TROUBLE = {
     "ScrubLate": {"pushrail_scrub_overdue_seconds": "0+60x2880"},
     "RetentionLate": {"pushrail_retention_overdue_seconds": "0+60x2880"},
     "SealingLate": {"pushrail_state_unsealed_eras": "0x2159 1x720"},
+    "EmailFails": {'pushrail_emails_total{outcome="sent"}': ZERO},
     "BackupOld": {"pushrail_backup_timestamp_seconds": "60x2880"},
     "AwaitsResume": {"pushrail_awaits_resume": ONE},
     "CertificateEnds": {"pushrail_certificate_end_timestamp_seconds": "900000x2880"},

@@ -97,7 +97,7 @@ fn crate_dependencies_follow_layer_order() {
 fn module_imports_follow_layer_order() {
     // The modules of each crate from the lowest layer to the highest, as in architecture.md.
     let core = "text_file config telemetry metrics traces keyring issuer readiness state_reader convert transform \
-                shards delivery gauges operations upkeep notices sign_on auth admission grpc http probes \
+                shards delivery gauges operations upkeep email notices sign_on auth admission grpc http probes \
                 console_backend certificates serve";
     let server = "version backup relay sandbox commands";
 

@@ -37,6 +37,13 @@ def check_values() -> None:
         objects = render(**PLATFORM)
         annotated = ("Service/pushrail", "Service/pushrail-nodes", "ServiceAccount/pushrail")
         assert [objects[name]["metadata"]["annotations"]["for"] for name in annotated] == ["clients", "nodes", "pods"]
+    with step("the nodes get the SMTP settings, and the password as a file"):
+        email = {"server": "smtp.example:587", "username": "u", "from": "A <a@a.example>", "link": "https://a/{tenant}"}
+        spec = pods(email=email)["nodes"]["spec"]
+        variables = {variable["name"]: variable.get("value") for variable in spec["containers"][0]["env"]}
+        assert all(variables[f"PUSHRAIL_EMAIL__{key.upper()}"] == value for key, value in email.items())
+        (item,) = spec["volumes"][0]["projected"]["sources"][1]["secret"]["items"]
+        assert variables["PUSHRAIL_EMAIL__PASSWORD_FILE"] == f"/etc/pushrail/secrets/{item['path']}"
     with step("the defaults can be turned off"):
         found = pods(
             platformAssignsUser=True,

@@ -278,6 +278,17 @@ groups:
           summary: "{{ $labels.instance }} has had a finished era that is not sealed for 12 hours."
           runbook: runbook.md#sealing-is-late
 
+      - alert: PushrailEmailFails
+        # A few wrong addresses do not raise this alert, as long as the server accepts other emails.
+        expr: >-
+          sum by (job) (increase(pushrail_emails_total{outcome=~"retried|failed"}[2h])) > 2.5
+          unless sum by (job) (increase(pushrail_emails_total{outcome="sent"}[2h])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} cannot send emails to tenants' contacts."
+          runbook: runbook.md#email-fails
+
       - alert: PushrailBackupOld
         # A restart resets the backup timestamp to 0, so this rule uses the metric's maximum over the last 26 hours.
         expr: time() - max by (job) (max_over_time(pushrail_backup_timestamp_seconds[26h])) > 25 * 3600

@@ -23,6 +23,19 @@ resources:
   # high enough for a script or driver process to reach its own limit first, which ends only that process.
   limits: {memory: 8Gi}
 
+# Emails to tenants' contacts about failing destinations. See node/docs/email.md.
+email:
+  # The SMTP server, such as smtp.example.com:587. Without one, email is off.
+  server: ""
+  # starttls, implicit or "off".
+  tls: starttls
+  # If set, the password comes from the key `password` of the Secret `pushrail-email`.
+  username: ""
+  # For example, Shop <webhooks@shop.example>.
+  from: ""
+  # For example, https://shop.example/{tenant}/webhooks/{destination}.
+  link: ""
+
 # Environment variables for the nodes. They set any configuration key, including single sign-on, and the OTEL_* settings
 # for traces. For example:
 #   - {name: PUSHRAIL_DELIVERY__ALLOWED_NETWORKS, value: 10.0.0.0/8}

@@ -17,10 +17,12 @@ mod attempts;
 mod bench;
 mod change_args;
 mod changes;
+mod contacts;
 mod count;
 mod deliveries;
 mod destinations;
 mod dlq;
+mod emails;
 mod event_types;
 mod events;
 mod explain;
@@ -97,6 +99,10 @@ pub enum ClientCommand {
     Keys(keys::KeysArgs),
     /// Manage the portal's appearance and the features that it offers to your customers
     Portal(portal::PortalArgs),
+    /// Manage the addresses that get emails about a tenant's destinations
+    Contacts(contacts::ContactsArgs),
+    /// List the emails to tenants' contacts
+    Emails(emails::EmailsArgs),
     /// Manage the OpenID Connect issuer, which lets destinations access a cloud without a stored key
     Issuer(issuer::IssuerArgs),
     /// Copy the configuration of another webhook service, such as Svix
@@ -158,6 +164,12 @@ pub fn run(command: ClientCommand) -> Result<(), CliError> {
         }
         ClientCommand::Portal(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(portal::run(session, noun.verb))
+        }),
+        ClientCommand::Contacts(noun) => run_on_single_thread(noun.connection, |session| {
+            Box::pin(contacts::run(session, noun.verb))
+        }),
+        ClientCommand::Emails(noun) => run_on_single_thread(noun.connection, |session| {
+            Box::pin(emails::run(session, noun.verb))
         }),
         ClientCommand::Issuer(noun) => run_on_single_thread(noun.connection, |session| {
             Box::pin(issuer::run(session, noun.verb))

@@ -164,6 +164,7 @@ impl_list_response! {
     ListDeadLetterCausesResponse.causes: DeadLetterCause;
     ListDeliveriesResponse.deliveries: Delivery;
     ListEventsResponse.events: Event, searched_to;
+    ListEmailsResponse.emails: Email;
     ListChangesResponse.changes: Change;
     ListApiKeysResponse.api_keys: ApiKey;
     ListDeniedResponse.denied: DeniedRequests;
@@ -176,6 +177,7 @@ impl_get_response! {
     GetDeadLetterJobResponse.job: DeadLetterJob;
     GetApiKeyResponse.api_key: ApiKey;
     GetPortalSettingsResponse.settings: PortalSettings;
+    GetContactsResponse.contacts: Contacts;
     GetIssuerResponse.issuer: IssuerSettings;
 }
 
@@ -197,6 +199,7 @@ impl_change_response! {
     UpdateRouteResponse.route: Route;
     CreateApiKeyResponse.api_key: ApiKey;
     UpdatePortalSettingsResponse.settings: PortalSettings;
+    SetContactsResponse.contacts: Contacts;
     SetIssuerResponse.issuer: IssuerSettings;
     RotateIssuerKeyResponse.issuer: IssuerSettings;
     DisableIssuerResponse.issuer: IssuerSettings;

@@ -13,18 +13,22 @@ use pushrail_model::ids::{NodeId, TenantId};
 use pushrail_model::limits;
 
 use crate::config::egress::EgressConfig;
+use crate::config::email::EmailConfig;
 use crate::config::keys::ConfigKeys;
 use crate::config::problem::ConfigError;
 use crate::config::sign_on::SignOnConfig;
 use crate::config::tls::TlsConfig;
+use crate::config::webhook_defaults::WebhookDefaults;
 
 pub mod egress;
+pub mod email;
 pub mod keys;
 pub mod load;
 pub mod parsers;
 pub mod problem;
 pub mod sign_on;
 pub mod tls;
+pub mod webhook_defaults;
 
 pub mod mask;
 
@@ -52,6 +56,8 @@ pub struct Config {
     pub auth: AuthConfig,
     /// Single sign-on for the console, or `None` if it is off.
     pub sign_on: Option<SignOnConfig>,
+    /// Email to tenants' contacts, or `None` if it is off.
+    pub email: Option<EmailConfig>,
     /// The node's certificates.
     pub tls: TlsConfig,
     /// The process log.
@@ -62,6 +68,8 @@ pub struct Config {
     pub notices: NoticesConfig,
     /// Limits and networks for deliveries.
     pub delivery: DeliveryConfig,
+    /// The values that are copied into new webhooks.
+    pub webhook_defaults: WebhookDefaults,
     /// The proxy and certificates for deliveries.
     pub egress: EgressConfig,
     /// The keys that encrypt destinations' credentials.
@@ -148,6 +156,8 @@ pub struct DeliveryConfig {
     pub connect_timeout: Duration,
     /// Time limit for a whole attempt.
     pub attempt_timeout: Duration,
+    /// The longest timeout that a destination can set. With `None`, it is `attempt_timeout`.
+    pub attempt_timeout_max: Option<Duration>,
 }
 
 /// The keys that encrypt destinations' credentials. They are read from a file or given directly.
@@ -274,6 +284,7 @@ impl Config {
             bootstrap_key_file: keys.read_or_default("auth.bootstrap_key_file", "", parsers::path_or_empty()),
         };
         let sign_on = SignOnConfig::read(keys);
+        let email = EmailConfig::read(keys);
         let tls = TlsConfig::read(keys);
         let log = LogConfig {
             format: keys.read_or_default(
@@ -320,7 +331,13 @@ impl Config {
                 "20s",
                 parsers::duration_in_range("10ms", "5m"),
             ),
+            attempt_timeout_max: keys.read_or_default(
+                "delivery.attempt_timeout_max",
+                "auto",
+                parsers::or_auto(parsers::duration_in_range("1s", "5m")),
+            ),
         };
+        let webhook_defaults = WebhookDefaults::read(keys);
         let egress = EgressConfig {
             proxy: keys.read_or_default("egress.proxy", "", parsers::proxy_or_empty()),
             proxy_credentials_file: keys.read_or_default(
@@ -419,11 +436,13 @@ impl Config {
             insecure_listen,
             auth,
             sign_on,
+            email,
             tls,
             log,
             publish,
             notices,
             delivery,
+            webhook_defaults,
             egress,
             credentials,
             raft,
@@ -512,6 +531,16 @@ impl Config {
             keys.add_value_error(
                 "egress.proxy_credentials_file",
                 "no value, because egress.proxy is not set",
+            );
+        }
+        if self
+            .delivery
+            .attempt_timeout_max
+            .is_some_and(|max| max < self.delivery.attempt_timeout)
+        {
+            keys.add_value_error(
+                "delivery.attempt_timeout_max",
+                "at least delivery.attempt_timeout",
             );
         }
         // Skip the comparison if `delivery.attempt_timeout` is invalid, because its value is then only a placeholder.

@@ -15,6 +15,7 @@ mod deadline;
 mod deliveries;
 mod destination_test;
 mod destinations;
+mod emails;
 mod event_types;
 mod events;
 mod filter;
@@ -46,6 +47,7 @@ use pushrail_api::v1::cluster_server::ClusterServer;
 use pushrail_api::v1::dead_letters_server::DeadLettersServer;
 use pushrail_api::v1::deliveries_server::DeliveriesServer;
 use pushrail_api::v1::destinations_server::DestinationsServer;
+use pushrail_api::v1::emails_server::EmailsServer;
 use pushrail_api::v1::event_types_server::EventTypesServer;
 use pushrail_api::v1::events_server::EventsServer;
 use pushrail_api::v1::issuer_server::IssuerServer;
@@ -117,6 +119,7 @@ pub(crate) async fn build_router(
         .add_service(ChangesServer::new(changes::ChangesService::new(operations)))
         .add_service(StatsServer::new(stats::StatsService::new(operations)))
         .add_service(KindsServer::new(kinds::KindsService::new(operations)))
+        .add_service(EmailsServer::new(emails::EmailsService::new(operations)))
         .add_service(IssuerServer::new(issuer::IssuerService::new(operations)))
         .add_service(ClusterServer::new(cluster::ClusterService::new(operations)))
         .add_service(MaintenanceServer::new(maintenance::MaintenanceService::new(

@@ -13,6 +13,7 @@ pub mod config;
 mod console_backend;
 mod convert;
 mod delivery;
+pub mod email;
 mod gauges;
 pub mod grpc;
 mod http;

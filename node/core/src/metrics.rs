@@ -80,6 +80,8 @@ pub const ROCKSDB_BACKGROUND_JOBS: &str = "pushrail_rocksdb_background_jobs";
 pub const ROCKSDB_BACKGROUND_ERRORS: &str = "pushrail_rocksdb_background_errors";
 /// Whether writes are delayed or stopped.
 pub const ROCKSDB_WRITES_STALLED: &str = "pushrail_rocksdb_writes_stalled";
+/// Results of emails on the leader, by `outcome`.
+pub const EMAILS_TOTAL: &str = "pushrail_emails_total";
 /// Sampled spans, by `outcome` (`exported`, `failed`, `dropped`).
 pub const TRACE_SPANS_TOTAL: &str = "pushrail_trace_spans_total";
 /// Always 1, with the label `version`.
@@ -164,6 +166,11 @@ const KNOWN_LABELS: &[(&str, &str, &[&str])] = &[
             reasons::NO_QUORUM.name,
             reasons::TENANT_NOT_FOUND.name,
         ],
+    ),
+    (
+        EMAILS_TOTAL,
+        "outcome",
+        &["sent", "retried", "failed", "cancelled", "limited"],
     ),
     (TRACE_SPANS_TOTAL, "outcome", &["exported", "failed", "dropped"]),
     (RETRIES_SCHEDULED_TOTAL, "kind", &["webhook"]),

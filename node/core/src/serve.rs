@@ -35,6 +35,8 @@ use crate::delivery::DeliveryHandle;
 use crate::delivery::link_cache::DestinationClientCache;
 use crate::delivery::outbound;
 use crate::delivery::outbound::endpoints::EndpointTable;
+use crate::email;
+use crate::email::smtp::{Mailer, MailerError};
 use crate::http;
 use crate::keyring::{Keyring, KeyringError};
 use crate::operations::destination_test::DestinationTestLimiter;
@@ -97,6 +99,9 @@ pub enum ServeError {
     /// A file that single sign-on needs could not be used.
     #[error("failed to set up single sign-on")]
     SignOn(#[from] SetupError),
+    /// A file that email needs could not be used.
+    #[error("failed to set up email")]
+    Email(#[from] MailerError),
     /// The delivery loop did not start.
     #[error("failed to start the delivery loop")]
     Delivery(#[source] io::Error),
@@ -173,6 +178,7 @@ async fn start_components(config: Config, environment: NodeEnvironment) -> Resul
              in the Raft log"
         );
     }
+    let mailer = config.email.as_ref().map(Mailer::new).transpose()?;
     let sign_on = config.sign_on.as_ref();
     let sign_on = sign_on
         .map(|config| SingleSignOn::new(config, Arc::clone(&keyring)))
@@ -182,6 +188,7 @@ async fn start_components(config: Config, environment: NodeEnvironment) -> Resul
         refused_networks: config.delivery.blocked_networks.clone(),
         connect_timeout: config.delivery.connect_timeout,
         total_timeout: config.delivery.attempt_timeout,
+        timeout_max: config.delivery.attempt_timeout_max,
         names: environment.names,
         proxy: config.egress.load_proxy()?,
         extra_roots: config.egress.load_root_certificates()?,
@@ -240,6 +247,7 @@ async fn start_components(config: Config, environment: NodeEnvironment) -> Resul
         net,
         Arc::clone(&keyring),
         limits,
+        config.webhook_defaults.clone(),
         tester,
         scripts,
     );
@@ -250,8 +258,14 @@ async fn start_components(config: Config, environment: NodeEnvironment) -> Resul
     background.push(tokio::spawn(
         supervisor.supervise_fallible("the job runner", jobs),
     ));
-    let notices = notices::run(operations.clone(), config.notices.tenant.clone());
+    let notices = notices::run(
+        operations.clone(),
+        config.notices.tenant.clone(),
+        config.email.is_some(),
+    );
     background.push(tokio::spawn(supervisor.supervise_fallible("notices", notices)));
+    let emails = email::run(replica.clone(), mailer);
+    background.push(tokio::spawn(supervisor.supervise_fallible("email", emails)));
     let guard = AuthGuard::new(
         replica.clone(),
         config.requires_api_keys(),

@@ -11,6 +11,7 @@ mod credentials;
 mod dead_letters;
 mod denied;
 mod disable_pause;
+mod emails;
 mod event_keys;
 mod events;
 mod expunges;
@@ -178,6 +179,7 @@ async fn apply_retention(
     let dead_letters = dead_letters::expire(&retention).await?;
     let buckets = buckets::delete_expired(&retention).await?;
     let events = events::delete_expired(&retention).await?;
+    emails::delete_expired(&retention).await?;
     let retained = if include_daily {
         retained::delete_unneeded_events(&retention).await?
     } else {

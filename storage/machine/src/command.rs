@@ -15,10 +15,12 @@ mod batch;
 mod cancel_deliveries;
 mod cancel_job;
 mod change_members;
+mod clear_fault;
 mod count_causes;
 mod disable_destination;
 mod discard_dead_letters;
 mod drop_buckets;
+mod drop_emails;
 mod drop_events;
 mod drop_requests;
 mod drop_retained;
@@ -33,10 +35,13 @@ mod put_destination;
 mod put_event_type;
 mod put_route;
 mod put_tenant;
+mod queue_email;
 mod raise_format;
+mod record_alerts;
 mod record_attempts;
 mod record_certificate_warning;
 mod record_denied;
+mod record_email;
 mod record_verification;
 mod release_shards;
 mod remove_api_key;
@@ -50,6 +55,7 @@ mod rewrap_issuer_keys;
 mod rewrap_keys;
 mod rotate_credential;
 mod rotate_issuer_key;
+mod set_contacts;
 mod set_destination_state;
 mod set_issuer;
 mod set_job_state;
@@ -212,6 +218,18 @@ commands! {
     rotate_credential::RotateCredential,
     /// Records that a tenant has been warned that a client certificate expires.
     record_certificate_warning::RecordCertificateWarning,
+    /// Stores what a tenant has been told about a destination.
+    record_alerts::RecordAlerts,
+    /// Records that a destination accepted a test event.
+    clear_fault::ClearFault,
+    /// Replaces a tenant's contacts.
+    set_contacts::SetContacts,
+    /// Queues an email to each of a tenant's contacts.
+    queue_email::QueueEmail,
+    /// Records the result of sending an email.
+    record_email::RecordEmail,
+    /// Deletes old emails.
+    drop_emails::DropEmails,
     /// Re-encrypts credentials with another key.
     rewrap_credentials::RewrapCredentials,
     /// Cancels some of a removed destination's deliveries.

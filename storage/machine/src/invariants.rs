@@ -4,6 +4,7 @@
 mod certificates;
 mod change_chain;
 mod dead_letters;
+mod emails;
 mod event_types;
 mod index;
 mod issuer;
@@ -102,6 +103,7 @@ impl InvariantChecker {
         payloads::check_payload_keys_and_erasure(self, read)?;
         portal::check_logo_image(self, read)?;
         certificates::check_expiry_warnings(self, read)?;
+        emails::check_indexes(self, read)?;
         issuer::check(self, read)?;
         jobs::check_outcomes(self, read)?;
         jobs::check_backfills(self, read)?;
@@ -482,6 +484,7 @@ fn stored_delivery_counts(counts: DestinationCounts) -> DestinationCounts {
         delivered_dropped: 0,
         expired_dropped: 0,
         latest: LatestAttempts::default(),
+        alerts: None,
         ..counts
     }
 }

@@ -9,6 +9,7 @@ mod part;
 pub(crate) mod related;
 
 use pushrail_model::delivery::DeliveryKey;
+use pushrail_model::email::EmailKey;
 use pushrail_model::event::EventType;
 use pushrail_model::ids::{
     ApiKeyId, AttemptNumber, BatchNumber, BootId, DestinationId, DestinationNo, Epoch, EventSeq, JobNo,
@@ -270,6 +271,17 @@ key!(
     }
 );
 key!(
+    /// A dead letter with an ordering key that a job has yet to replay. The tag is higher than any partition, so these
+    /// rows follow the ordering groups.
+    Ordered, SortedDeadLetterKey {
+        partition: Partition,
+        tenant: TenantNo,
+        job: JobNo,
+        order_group: u64,
+        seq: EventSeq,
+    } tag 255
+);
+key!(
     /// The number of scheduled deliveries in a shard.
     ShardCounts, ShardCountKey { shard: ShardId }
 );
@@ -455,6 +467,30 @@ key!(
     /// The latest erasure of a tenant's payloads.
     Meta, ExpungeKey { partition: Partition, tenant: TenantNo } tag 71
 );
+key!(
+    /// A tenant's contact addresses.
+    Meta, ContactsKey { partition: Partition, tenant: TenantNo } tag 180
+);
+key_of!(Meta, EmailKey { partition, tenant, created, number } tag 181);
+key!(
+    /// Indexes the emails of all tenants by the time at which they were queued.
+    Meta, EmailByTimeKey { created: Timestamp, email: EmailKey } tag 182
+);
+key!(
+    /// Indexes pending emails by due time.
+    Meta, EmailDueKey { due: Timestamp, email: EmailKey } tag 183
+);
+
+// An email's key is the last part of its index keys.
+impl KeyPart for EmailKey {
+    fn write(&self, key: &mut Vec<u8>) {
+        key.extend(self.encode());
+    }
+
+    fn read(rest: &mut &[u8]) -> Option<Self> {
+        Self::decode(std::mem::take(rest))
+    }
+}
 
 #[cfg(test)]
 mod tests;

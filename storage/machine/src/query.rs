@@ -1,6 +1,7 @@
 //! Read-only queries over the state, with one module per topic. Each query reads from one consistent view of the state,
 //! and works with any store implementation.
 
+pub mod alerts;
 pub mod api_keys;
 pub mod assignment;
 pub mod attempts;
@@ -12,6 +13,7 @@ pub mod dead_letters;
 pub mod deliveries;
 pub mod delivery;
 pub mod due;
+pub mod emails;
 pub mod event;
 pub mod event_types;
 pub mod events;

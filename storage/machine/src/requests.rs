@@ -36,6 +36,8 @@ pub enum RequestOperation {
     Resume = 5,
     /// Rotates a destination's credential, or the issuer's key.
     Rotate = 6,
+    /// Replaces a tenant's contacts.
+    SetContacts = 7,
 }
 
 /// What a request acts on: the tenant itself, or one of its destinations or routes.

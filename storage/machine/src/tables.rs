@@ -6,6 +6,7 @@ pub(crate) mod certificate_warnings;
 pub(crate) mod change_heads;
 pub(crate) mod cluster;
 pub(crate) mod counts;
+pub(crate) mod emails;
 pub(crate) mod event_types;
 pub(crate) mod events;
 pub(crate) mod expunges;
@@ -44,8 +45,8 @@ use crate::codec::{DecodeError, WireMessage, decode, encode};
 use crate::keys::{
     AssignmentKey, AttemptByTenantKey, AttemptKey, ChangeByTimeKey, ChangeKey, DeadLetterExpiryKey,
     DeadLetterKey, DestinationKey, DueKey, EventIndexKey, FailedAttemptKey, IdempotencyExpiryKey, JobKey,
-    OrderingGroupKey, PreviousRouteKey, ReplayKey, RequestExpiryKey, RouteKey, RunningJobKey, TableKey,
-    TenantKey,
+    OrderingGroupKey, PreviousRouteKey, ReplayKey, RequestExpiryKey, RouteKey, RunningJobKey,
+    SortedDeadLetterKey, TableKey, TenantKey,
 };
 use crate::store::{KeyRange, StoreError, StoreReader, Table};
 use crate::txn::Txn;
@@ -83,6 +84,7 @@ impl MarkerKey for IdempotencyExpiryKey {}
 impl MarkerKey for RequestExpiryKey {}
 impl MarkerKey for DueKey {}
 impl MarkerKey for OrderingGroupKey {}
+impl MarkerKey for SortedDeadLetterKey {}
 impl MarkerKey for DeadLetterExpiryKey {}
 impl MarkerKey for AttemptByTenantKey {}
 impl MarkerKey for RunningJobKey {}

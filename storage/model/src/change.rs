@@ -89,6 +89,8 @@ pub enum Action {
     EventTypeUpdated,
     /// An event type was removed from the catalogue.
     EventTypeRemoved,
+    /// A tenant's contacts were replaced. The addresses are not recorded.
+    ContactsUpdated,
     /// The portal's settings were changed.
     PortalUpdated,
     /// The issuer's URL was set or changed, or the issuer was turned off.

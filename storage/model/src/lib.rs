@@ -6,12 +6,14 @@
 #![deny(clippy::float_arithmetic)]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
+pub mod alert;
 pub mod api_key;
 pub mod attempt;
 pub mod change;
 pub mod dead_letter;
 pub mod delivery;
 pub mod destination;
+pub mod email;
 pub mod event;
 pub mod event_types;
 pub mod format;

@@ -59,6 +59,17 @@ spec:
             - {name: PUSHRAIL_SERVER, value: "https://localhost:7400"}
             - {name: PUSHRAIL_CA_FILE, value: /etc/pushrail/secrets/ca.crt}
             - {name: PUSHRAIL_API_KEY_FILE, value: /etc/pushrail/secrets/first-key}
+            {{- $email := .Values.email | default dict }}
+            {{- if $email.server }}
+            - {name: PUSHRAIL_EMAIL__SERVER, value: {{ quote $email.server }}}
+            - {name: PUSHRAIL_EMAIL__TLS, value: {{ $email.tls | default "starttls" | quote }}}
+            - {name: PUSHRAIL_EMAIL__FROM, value: {{ required "email.server needs email.from" $email.from | quote }}}
+            - {name: PUSHRAIL_EMAIL__LINK, value: {{ required "email.server needs email.link" $email.link | quote }}}
+            {{- with $email.username }}
+            - {name: PUSHRAIL_EMAIL__USERNAME, value: {{ quote . }}}
+            - {name: PUSHRAIL_EMAIL__PASSWORD_FILE, value: /etc/pushrail/secrets/email-password}
+            {{- end }}
+            {{- end }}
             {{- with .Values.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -101,6 +112,11 @@ spec:
             defaultMode: 0440
             sources:
               - secret: {name: pushrail}
+              {{- if and $email.server $email.username }}
+              - secret:
+                  name: pushrail-email
+                  items: [{key: password, path: email-password}]
+              {{- end }}
               {{- if .Values.certManager.enabled }}
               - secret:
                   name: pushrail-tls

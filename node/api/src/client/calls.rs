@@ -91,6 +91,14 @@ calls! {
     /// Changes the portal's settings.
     update_portal_settings = update_settings(UpdatePortalSettingsRequest) -> UpdatePortalSettingsResponse, RequestId;
 
+    [emails_client::EmailsClient]
+    /// Replaces a tenant's contacts.
+    set_contacts = set_contacts(SetContactsRequest) -> SetContactsResponse, RequestId;
+    /// Returns a tenant's contacts.
+    get_contacts = get_contacts(GetContactsRequest) -> GetContactsResponse, Read;
+    /// Lists emails.
+    list_emails = list(ListEmailsRequest) -> ListEmailsResponse, Read;
+
     [issuer_client::IssuerClient]
     /// Returns the issuer's URL and keys.
     get_issuer = get(GetIssuerRequest) -> GetIssuerResponse, Read;

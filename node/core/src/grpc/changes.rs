@@ -166,6 +166,7 @@ fn changed_destination_and_route(change: &Change) -> (&str, &str) {
         | Action::EventTypeRemoved
         | Action::MemberAdded
         | Action::ClusterResumed
+        | Action::ContactsUpdated
         | Action::PortalUpdated
         | Action::IssuerUpdated
         | Action::IssuerKeyRotated
@@ -250,6 +251,7 @@ fn action_to_proto(fact: Action) -> ChangeFact {
         Action::EventTypeRemoved => ChangeFact::EventTypeRemoved,
         Action::MemberAdded => ChangeFact::MemberAdded,
         Action::ClusterResumed => ChangeFact::ClusterResumed,
+        Action::ContactsUpdated => ChangeFact::ContactsUpdated,
         Action::PortalUpdated => ChangeFact::PortalUpdated,
         Action::IssuerUpdated => ChangeFact::IssuerUpdated,
         Action::IssuerKeyRotated => ChangeFact::IssuerKeyRotated,

@@ -10,6 +10,7 @@ use pushrail_api::v1::cluster_server::ClusterServer;
 use pushrail_api::v1::dead_letters_server::DeadLettersServer;
 use pushrail_api::v1::deliveries_server::DeliveriesServer;
 use pushrail_api::v1::destinations_server::DestinationsServer;
+use pushrail_api::v1::emails_server::EmailsServer;
 use pushrail_api::v1::event_types_server::EventTypesServer;
 use pushrail_api::v1::events_server::EventsServer;
 use pushrail_api::v1::issuer_server::IssuerServer;
@@ -28,8 +29,8 @@ use tonic_health::server::HealthReporter;
 use tracing::{info, warn};
 
 use crate::grpc::{
-    api_keys, attempts, changes, cluster, dead_letters, deliveries, destinations, event_types, events,
-    issuer, kinds, maintenance, nodes, portal, publisher, routes, stats, tenants,
+    api_keys, attempts, changes, cluster, dead_letters, deliveries, destinations, emails, event_types,
+    events, issuer, kinds, maintenance, nodes, portal, publisher, routes, stats, tenants,
 };
 use crate::readiness::NodeReadiness;
 
@@ -49,7 +50,7 @@ enum ServiceRequirement {
 
 /// Each service's name in health checks, and what the service needs in order to serve. The empty name stands for the
 /// whole node.
-const SERVICES: [(&str, ServiceRequirement); 19] = [
+const SERVICES: [(&str, ServiceRequirement); 20] = [
     ("", ServiceRequirement::Quorum),
     (
         PublisherServer::<publisher::PublisherService>::NAME,
@@ -77,6 +78,10 @@ const SERVICES: [(&str, ServiceRequirement); 19] = [
     ),
     (
         PortalServer::<portal::PortalService>::NAME,
+        ServiceRequirement::Quorum,
+    ),
+    (
+        EmailsServer::<emails::EmailsService>::NAME,
         ServiceRequirement::Quorum,
     ),
     (

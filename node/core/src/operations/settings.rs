@@ -3,6 +3,7 @@
 
 pub(crate) mod api_keys;
 pub(crate) mod console_update;
+mod contacts;
 mod credentials;
 mod destination_fields;
 pub(crate) mod destinations;
@@ -16,6 +17,7 @@ pub(crate) mod routes;
 mod subjects;
 pub(crate) mod tenants;
 pub(crate) mod validator;
+mod webhook_defaults;
 
 use std::time::Duration;
 

@@ -86,6 +86,7 @@ async fn run(config: Config, build: BuildInfo) -> u8 {
                 ServeError::Egress(_)
                 | ServeError::Net(_)
                 | ServeError::Keyring(_)
+                | ServeError::Email(_)
                 | ServeError::SignOn(_)
                 | ServeError::Certificates(_) => exit::MISCONFIGURED,
                 ServeError::Listen { .. } | ServeError::Delivery(_) => exit::FAILED,

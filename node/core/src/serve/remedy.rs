@@ -50,7 +50,7 @@ pub(super) fn suggest_fix(error: &ServeError) -> String {
              certs` can generate certificates"
                 .to_owned()
         }
-        ServeError::Egress(_) | ServeError::SignOn(_) => {
+        ServeError::Egress(_) | ServeError::Email(_) | ServeError::SignOn(_) => {
             "check that the file named in the error is valid and that the node's user can read it".to_owned()
         }
         ServeError::Net(_) => {

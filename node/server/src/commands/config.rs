@@ -13,6 +13,7 @@ use pushrail_core::config::Config;
 use pushrail_core::config::keys::EffectiveValue;
 use pushrail_core::config::load::{self, NodeFlags};
 use pushrail_core::config::mask::MASK;
+use pushrail_core::email::smtp::Mailer;
 use pushrail_core::keyring::Keyring;
 use pushrail_core::sign_on;
 use pushrail_core::telemetry::error_chain;
@@ -92,6 +93,7 @@ pub(super) fn run(verb: ConfigCommand) -> Result<(), CliError> {
                 .sign_on
                 .as_ref()
                 .map_or(Ok(()), sign_on::check_configured_files);
+            let mailer = config.email.as_ref().map(Mailer::new).transpose();
             let directory = check_data_dir(&config.data_dir);
             let problems: Vec<String> = [
                 directory.as_ref().map(drop).map_err(Clone::clone),
@@ -99,6 +101,7 @@ pub(super) fn run(verb: ConfigCommand) -> Result<(), CliError> {
                 egress,
                 roots,
                 traces::check_environment().map_err(|error| error_chain(&error)),
+                mailer.map(drop).map_err(|error| error_chain(&error)),
                 sign_on.map_err(|error| error_chain(&error)),
                 certificates,
             ]

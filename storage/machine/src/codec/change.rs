@@ -39,6 +39,7 @@ choice!(
         EventTypeCreated,
         EventTypeUpdated,
         EventTypeRemoved,
+        ContactsUpdated,
         PortalUpdated,
         IssuerUpdated,
         IssuerKeyRotated,

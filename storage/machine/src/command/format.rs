@@ -21,6 +21,10 @@ impl Command {
             Self::InitCluster(command) => return command.format,
             Self::RaiseFormat(command) => return command.format,
             Self::VerifySlice(_) | Self::RecordVerification(_) => return FORMAT_V4,
+            Self::RecordAlerts(_) | Self::ClearFault(_) => return FORMAT_V4,
+            Self::SetContacts(_) | Self::QueueEmail(_) | Self::RecordEmail(_) | Self::DropEmails(_) => {
+                return FORMAT_V4;
+            }
             Self::PutEventType(_) | Self::RemoveEventType(_) => return FORMAT_V3,
             Self::UpdatePortal(_) => return FORMAT_V3,
             Self::SetIssuer(_)
@@ -47,6 +51,10 @@ impl Command {
             | Self::VerifyState(_)
             | Self::RewrapKeys(_) => {
                 return FORMAT_V2;
+            }
+            Self::StartJob(command) if command.private_skipped > 0 => return FORMAT_V4,
+            Self::AdvanceJob(command) if command.from.sorting || command.from.order_group.is_some() => {
+                return FORMAT_V4;
             }
             Self::StartReplay(command) if command.refilter => return FORMAT_V3,
             Self::StartJob(command) if command.needs_format_v3() => return FORMAT_V3,

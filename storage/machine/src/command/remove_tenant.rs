@@ -131,6 +131,7 @@ pub(super) fn remove(
                 .delete_range(table, tenant_prefix.clone(), end.clone());
         }
     }
+    tables::emails::delete_all_for_tenant(context.txn, partition, tenant.number)?;
     tables::previous_settings::delete_all_for_tenant(context.txn, partition, tenant.number)?;
     // Record the highest version that this tenant or its objects have used. A later tenant with the same id starts
     // counting its versions above that one, so that an id never has the same version twice.

@@ -15,10 +15,11 @@ impl Command {
             Self::RecordAttempts(command) => command.attempts.len(),
             Self::StartReplay(command) => command.deliveries.len(),
             Self::DiscardDeadLetters(command) => command.deliveries.len(),
+            Self::AdvanceJob(command) if command.from.sorting => to_usize(command.read_max),
             Self::AdvanceJob(AdvanceJob { taken_max, .. }) => to_usize(*taken_max),
             Self::AdvanceBackfill(command) => command.events.len().max(1),
             Self::StartJob(command)
-                if command.follow && matches!(command.kind, JobKind::Recover | JobKind::Retry) =>
+                if command.follow && (command.replays_dead_letters() || command.kind == JobKind::Retry) =>
             {
                 limits::UPKEEP_ROWS_MAX
             }
@@ -36,6 +37,8 @@ impl Command {
             | Self::ResumeCluster(_)
             | Self::ExpungeEvent(_) => limits::UPKEEP_ROWS_MAX,
             Self::ExpireDeadLetters(command) => command.letters.len(),
+            Self::DropEmails(command) => command.keys.len(),
+            Self::QueueEmail(_) => pushrail_model::email::CONTACTS_MAX,
             Self::DropRequests(command) => command.rows.len(),
             Self::AssignShards(command) => command.moves.len(),
             Self::ReleaseShards(command) => command.shards.len(),
@@ -61,6 +64,10 @@ impl Command {
             | Self::SetJobState(_)
             | Self::DisableDestination(_)
             | Self::RecordCertificateWarning(_)
+            | Self::RecordAlerts(_)
+            | Self::ClearFault(_)
+            | Self::SetContacts(_)
+            | Self::RecordEmail(_)
             | Self::ExpungeTenant(_)
             | Self::UpdateTenant(_)
             | Self::UpdateDestination(_)

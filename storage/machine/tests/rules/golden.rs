@@ -2,10 +2,12 @@
 //! log or state would be misread. `UPDATE=1` only creates missing files, because those of a released format must never
 //! change. To regenerate a file of an unreleased format, delete it first.
 
+mod alerts;
 mod audited;
 mod backfill;
 mod basic_fixture;
 mod decoding;
+mod emails;
 mod event_types;
 mod format;
 mod format_v2_fixture;
@@ -153,7 +155,13 @@ fn command_name(command: &Command) -> &'static str {
         Command::RecordDenied(_) => "record_denied",
         Command::IndexAttempts(_) => "index_attempts",
         Command::SetJobState(_) => "set_job_state",
+        Command::SetContacts(_) => "set_contacts",
+        Command::QueueEmail(_) => "queue_email",
+        Command::RecordEmail(_) => "record_email",
+        Command::DropEmails(_) => "drop_emails",
         Command::RecordCertificateWarning(_) => "record_certificate_warning",
+        Command::RecordAlerts(_) => "record_alerts",
+        Command::ClearFault(_) => "clear_fault",
         Command::DisableDestination(_) => "disable_destination",
         Command::ExpungeEvent(_) => "expunge_event",
         Command::ExpungeTenant(_) => "expunge_tenant",

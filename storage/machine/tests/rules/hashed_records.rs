@@ -160,6 +160,7 @@ fn action_names_are_stable() {
         (Action::EventTypeCreated, "event_type_created"),
         (Action::EventTypeUpdated, "event_type_updated"),
         (Action::EventTypeRemoved, "event_type_removed"),
+        (Action::ContactsUpdated, "contacts_updated"),
         (Action::PortalUpdated, "portal_updated"),
         (Action::IssuerUpdated, "issuer_updated"),
         (Action::IssuerKeyRotated, "issuer_key_rotated"),

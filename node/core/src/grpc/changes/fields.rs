@@ -53,6 +53,7 @@ pub(super) fn diff_fields(change: &Change) -> Vec<FieldChange> {
         Action::DestinationCreated | Action::DestinationRemoved => {
             changed.push(secret_field_change("credential"))
         }
+        Action::ContactsUpdated => changed.push(secret_field_change("contacts")),
         Action::CredentialRotated => {
             changed.push(secret_field_change("credential"));
             if (details.overlap_before, details.overlap_until) != (None, None) {
