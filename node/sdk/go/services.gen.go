@@ -15,6 +15,7 @@ type Services struct {
 	DeadLetters  DeadLettersService
 	Deliveries   DeliveriesService
 	Destinations DestinationsService
+	Emails       EmailsService
 	EventTypes   EventTypesService
 	Events       EventsService
 	Issuer       IssuerService
@@ -36,6 +37,7 @@ func newServices(client *Client) Services {
 		DeadLetters:  DeadLettersService{client},
 		Deliveries:   DeliveriesService{client},
 		Destinations: DestinationsService{client},
+		Emails:       EmailsService{client},
 		EventTypes:   EventTypesService{client},
 		Events:       EventsService{client},
 		Issuer:       IssuerService{client},
@@ -546,7 +548,8 @@ func (s DestinationsService) RotateCredential(ctx context.Context, request Rotat
 // Test sends a test event to a destination. The result shows the request that was sent, the receiver's
 // response, and the outcome that a real attempt would have. The node that you call sends the event with the
 // destination's credential, even if the destination is paused or disabled. A test is not a delivery, so it is
-// not recorded, counted or retried.
+// not recorded, counted or retried. If it succeeds, earlier failures no longer affect the destination's
+// health, unless a script caused them.
 func (s DestinationsService) Test(ctx context.Context, request TestDestinationRequest) (*TestDestinationResponse, error) {
 	return invoke[TestDestinationResponse](ctx, s.client, call{method: "POST", path: "/v1/tenants/{tenant}/destinations/{destination}:test"}, request)
 }
@@ -562,6 +565,40 @@ func (s DestinationsService) Preview(ctx context.Context, request PreviewTransfo
 // receiver does keep the test event. For example, a database gets one row.
 func (s DestinationsService) TestDraft(ctx context.Context, request TestDraftRequest) (*TestDraftResponse, error) {
 	return invoke[TestDraftResponse](ctx, s.client, call{method: "POST", path: "/v1/tenants/{tenant}/destinations:test"}, request)
+}
+
+// EmailsService has the methods of Client.Emails.
+type EmailsService struct{ client *Client }
+
+// List lists the emails of the last 7 days, newest first. If you set `state`, a page can be short or empty
+// even if more emails follow.
+func (s EmailsService) List(ctx context.Context, request ListEmailsRequest) List[ListEmailsResponse, Email] {
+	return List[ListEmailsResponse, Email]{
+		fetch: func(pageToken string) (*ListEmailsResponse, error) {
+			request := request
+			if pageToken != "" {
+				request.PageToken = pageToken
+			}
+			request.Consistency = s.client.consistency(request.Consistency)
+			return invoke[ListEmailsResponse](ctx, s.client, call{method: "GET", path: "/v1/emails", isRead: true}, request)
+		},
+		split: func(page *ListEmailsResponse) ([]Email, string) { return page.Emails, page.NextPageToken },
+	}
+}
+
+// GetContacts returns a tenant's contacts.
+func (s EmailsService) GetContacts(ctx context.Context, request GetContactsRequest) (*GetContactsResponse, error) {
+	request.Consistency = s.client.consistency(request.Consistency)
+	return invoke[GetContactsResponse](ctx, s.client, call{method: "GET", path: "/v1/tenants/{tenant}/contacts", isRead: true}, request)
+}
+
+// SetContacts replaces a tenant's contacts. They get emails only if the nodes have an SMTP server
+// (`email.server`). Requires data format 4.
+func (s EmailsService) SetContacts(ctx context.Context, request SetContactsRequest) (*SetContactsResponse, error) {
+	if request.RequestID == "" {
+		request.RequestID = newUUID()
+	}
+	return invoke[SetContactsResponse](ctx, s.client, call{method: "POST", path: "/v1/tenants/{tenant}/contacts:set", key: request.RequestID}, request)
 }
 
 // EventTypesService has the methods of Client.EventTypes.

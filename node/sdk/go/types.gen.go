@@ -89,6 +89,9 @@ type Attempt struct {
 	NextDue *time.Time `json:"next_due"`
 	// The ID of the node that made the attempt.
 	Node int64 `json:"node"`
+	// Whether this record describes no request, for example because the event expired, its retry window ended
+	// while it waited, or a script failed. `failure` gives the reason.
+	NotSent bool `json:"not_sent"`
 	// The attempt's number within its run, starting at 1.
 	Number int64 `json:"number"`
 	// When the attempt was recorded.
@@ -105,8 +108,8 @@ type Attempt struct {
 	RetryAfter *Duration `json:"retry_after"`
 	// The run that the attempt belongs to. A delivery's first run is 1, and each replay starts the next.
 	Run int64 `json:"run"`
-	// The payload that the transform produced. Set only in an event's history, and only on the first attempt that
-	// sent this payload. One response contains up to 1.25 MiB of such payloads in total.
+	// The payload that the transform produced. A list of attempts includes it if `payloads` is set. An event's
+	// history includes it on the first attempt that sent it, for up to 1.25 MiB of such payloads in total.
 	SentPayload Bytes `json:"sent_payload"`
 	// The content type, URL, method and headers that the transform set, as JSON. Set together with `sent_payload`.
 	SentRequest Bytes `json:"sent_request"`
@@ -355,6 +358,7 @@ type Change struct {
 // is recorded when the deletion finishes.
 // - `issuer_updated`: The issuer's URL was set or changed, or the issuer was turned off.
 // - `issuer_key_rotated`: The issuer's signing key was rotated.
+// - `contacts_updated`: A tenant's contacts were replaced. The addresses are not recorded.
 type ChangeFact string
 
 // The values of ChangeFact.
@@ -400,6 +404,7 @@ const (
 	ChangeFactTenantRemovalStarted    ChangeFact = "tenant_removal_started"
 	ChangeFactIssuerUpdated           ChangeFact = "issuer_updated"
 	ChangeFactIssuerKeyRotated        ChangeFact = "issuer_key_rotated"
+	ChangeFactContactsUpdated         ChangeFact = "contacts_updated"
 )
 
 // ClusterStatusRequest is the argument of Cluster.Status.
@@ -458,6 +463,14 @@ type ClusterStatusResponse struct {
 	// How far the cluster's clock is ahead of the median of a majority's wall clocks. Negative if it is behind.
 	// Unset if there is no leader.
 	TimeAhead *Duration `json:"time_ahead"`
+}
+
+// The people who get emails about a tenant's destinations.
+type Contacts struct {
+	// The email addresses.
+	Addresses []string `json:"addresses"`
+	// The tenant's ID.
+	Tenant string `json:"tenant"`
 }
 
 // The progress of a snapshot transfer to a member.
@@ -795,7 +808,8 @@ type CreateTenantResponse struct {
 type DeadLetter struct {
 	// The number of attempts in the run that failed.
 	AttemptsMade int64 `json:"attempts_made"`
-	// The cause of the last attempt's failure.
+	// The cause of the last attempt's failure. If the retry window ended while the delivery waited at a failing
+	// destination, `cause` and `status` are those of the destination's last failure, from data format 4 on.
 	Cause Cause `json:"cause"`
 	// The delivery's ID (`dlv_…`).
 	Delivery string `json:"delivery"`
@@ -810,6 +824,9 @@ type DeadLetter struct {
 	Event string `json:"event"`
 	// The event's type.
 	EventType string `json:"event_type"`
+	// Whether the run ended without any request for this event. Before data format 4, this was recorded only for
+	// failed scripts.
+	NotSent bool `json:"not_sent"`
 	// Why the delivery became a dead letter.
 	Reason DeathReason `json:"reason"`
 	// The run that failed. A delivery's first run is 1, and each replay starts the next.
@@ -858,6 +875,10 @@ type DeadLetterJob struct {
 	// For a replay to all of a tenant's destinations, the ID of the destination that the job is processing. Empty
 	// before the job reaches the first destination and after it finishes the last.
 	PresentDestination string `json:"present_destination"`
+	// For a replay of a time range, the number of deliveries that it skips because their events are private,
+	// counted when the job started. If `total` is unset, there may be more. Before data format 4, only the
+	// response that starts the job has this number.
+	PrivateSkipped int64 `json:"private_skipped"`
 	// The job's maximum rate in events per second. If 0, the job runs as fast as the destination allows.
 	RateLimit int64 `json:"rate_limit"`
 	// For a replay of a time range or a backfill, the start of the time range. The job covers events that were
@@ -928,7 +949,7 @@ type DeadLetterPart struct {
 //
 // - `permanent`: The failure was permanent.
 // - `attempts_exhausted`: The last retry that the retry policy allows failed.
-// - `window_exhausted`: The next retry would have been outside the retry window.
+// - `window_exhausted`: The retry window ended before the next attempt.
 type DeathReason string
 
 // The values of DeathReason.
@@ -1342,6 +1363,65 @@ type DrainNodeResponse struct {
 	WaitsFor string `json:"waits_for"`
 }
 
+// One message to one contact.
+type Email struct {
+	// The contact's address.
+	Address string `json:"address"`
+	// The number of recorded attempts to send it.
+	Attempts int64 `json:"attempts"`
+	// When the email was queued.
+	Created *time.Time `json:"created"`
+	// The ID of the destination that the email is about.
+	Destination string `json:"destination"`
+	// The email's ID, which is also the part of its `Message-ID` header before the `@`.
+	Email string `json:"email"`
+	// Why the last attempt failed, with the SMTP server's response. Empty if it succeeded.
+	Error string `json:"error"`
+	// When the email was sent, failed or was cancelled.
+	Finished *time.Time `json:"finished"`
+	// When the next attempt is due. Set only while the email is pending.
+	NextAttempt *time.Time `json:"next_attempt"`
+	// Whether the email has been sent.
+	State EmailState `json:"state"`
+	// The tenant's ID.
+	Tenant string `json:"tenant"`
+	// What the email reports.
+	Topic EmailTopic `json:"topic"`
+}
+
+// Whether an email has been sent.
+//
+// - `pending`: The email waits for its next attempt.
+// - `sent`: The SMTP server accepted the email.
+// - `failed`: The SMTP server rejected the email, or did not accept it within 24 hours.
+// - `cancelled`: The email was not sent, because a later one contradicts it, its contact was removed, or its
+// destination was paused or deleted.
+type EmailState string
+
+// The values of EmailState.
+const (
+	EmailStatePending   EmailState = "pending"
+	EmailStateSent      EmailState = "sent"
+	EmailStateFailed    EmailState = "failed"
+	EmailStateCancelled EmailState = "cancelled"
+)
+
+// What an email reports.
+//
+// - `failing`: A destination is failing.
+// - `disable_warning`: A destination is about to be disabled.
+// - `recovered`: A destination has recovered.
+// - `dead_letters_expiring`: A destination's dead letters are about to expire.
+type EmailTopic string
+
+// The values of EmailTopic.
+const (
+	EmailTopicFailing             EmailTopic = "failing"
+	EmailTopicDisableWarning      EmailTopic = "disable_warning"
+	EmailTopicRecovered           EmailTopic = "recovered"
+	EmailTopicDeadLettersExpiring EmailTopic = "dead_letters_expiring"
+)
+
 // A stored event.
 type Event struct {
 	// When the event was accepted.
@@ -1385,6 +1465,8 @@ type Event struct {
 // - `waiting`: At least one delivery is waiting for its first attempt or for a retry.
 // - `failed`: At least one delivery is a dead letter, has expired or was discarded.
 // - `unrouted`: No route matched the event.
+// - `cancelled`: At least one delivery was cancelled by a transform, excluded by a replay's filters, or had
+// its destination deleted.
 type EventOutcome string
 
 // The values of EventOutcome.
@@ -1393,6 +1475,7 @@ const (
 	EventOutcomeWaiting   EventOutcome = "waiting"
 	EventOutcomeFailed    EventOutcome = "failed"
 	EventOutcomeUnrouted  EventOutcome = "unrouted"
+	EventOutcomeCancelled EventOutcome = "cancelled"
 )
 
 // An event type that tenants can subscribe to.
@@ -1621,6 +1704,23 @@ type GetAPIKeyResponse struct {
 	APIKey *APIKey `json:"api_key"`
 	// The consistency token of the state that this response was read from.
 	Applied string `json:"applied"`
+}
+
+// GetContactsRequest is the argument of Emails.GetContacts.
+type GetContactsRequest struct {
+	Tenant string `path:"tenant" json:"-"`
+	// The read consistency. By default, the client reads its own writes.
+	Consistency Consistency `query:"consistency" json:"-"`
+}
+
+// The response of `Emails.GetContacts`.
+type GetContactsResponse struct {
+	// An upper bound on the age of that state. Unset if unknown.
+	Age *Duration `json:"age"`
+	// The consistency token of the state that this response was read from.
+	Applied string `json:"applied"`
+	// The tenant's contacts.
+	Contacts *Contacts `json:"contacts"`
 }
 
 // GetDeadLetterJobRequest is the argument of DeadLetters.GetJob.
@@ -1903,11 +2003,19 @@ type Health struct {
 	FailingSince *time.Time `json:"failing_since"`
 	// The number of failed attempts since the last success.
 	Failures int64 `json:"failures"`
+	// The cause of the last failed attempt. Unset if `failures` is 0.
+	LastCause Cause `json:"last_cause"`
 	// When a delivery last succeeded. Unset if none has succeeded since the cluster began to track this.
 	LastDelivered *time.Time `json:"last_delivered"`
+	// The status code of the last failed attempt. 0 if it had none, or if `failures` is 0.
+	LastStatus int64 `json:"last_status"`
+	// An ordering key whose events have waited for an earlier event for 5 minutes. Empty if there is none.
+	OrderingKey string `json:"ordering_key"`
 	// How long the oldest due delivery has been waiting. Unset if none is due, or if the destination is paused or
 	// disabled.
 	Overdue *Duration `json:"overdue"`
+	// The main reason why the destination is not healthy.
+	Reason HealthReason `json:"reason"`
 	// The number of successful deliveries in the last 15 minutes.
 	RecentDelivered int64 `json:"recent_delivered"`
 	// The number of failed attempts in the last 15 minutes.
@@ -1918,13 +2026,42 @@ type Health struct {
 	Why string `json:"why"`
 }
 
+// Why a destination is not healthy.
+//
+// - `disabled`: The destination is disabled.
+// - `failures`: The latest attempts all failed.
+// - `auth_or_missing`: The credential was rejected, or the target was not found.
+// - `rate`: Too many attempts failed in the last 15 minutes.
+// - `expired`: The latest deliveries expired.
+// - `blocked`: Events are waiting behind a dead letter with the same ordering key.
+// - `ordering`: An event has waited for 5 minutes behind an earlier event with the same ordering key.
+// - `overdue`: An attempt is 5 minutes overdue.
+// - `retrying`: A delivery is still being retried after 5 minutes.
+// - `paused`: The destination is paused, and a delivery has waited for an hour.
+type HealthReason string
+
+// The values of HealthReason.
+const (
+	HealthReasonDisabled      HealthReason = "disabled"
+	HealthReasonFailures      HealthReason = "failures"
+	HealthReasonAuthOrMissing HealthReason = "auth_or_missing"
+	HealthReasonRate          HealthReason = "rate"
+	HealthReasonExpired       HealthReason = "expired"
+	HealthReasonBlocked       HealthReason = "blocked"
+	HealthReasonOrdering      HealthReason = "ordering"
+	HealthReasonOverdue       HealthReason = "overdue"
+	HealthReasonRetrying      HealthReason = "retrying"
+	HealthReasonPaused        HealthReason = "paused"
+)
+
 // A summary of a destination's health.
 //
 // - `healthy`: Deliveries are succeeding.
 // - `degraded`: Some deliveries are failing or late. At least one of these conditions is true: - There were 3
-// consecutive failures. - There were at least 20 attempts in the last 15 minutes, and more than 5% of them
-// failed. - A delivery is 5 minutes overdue. - Events are waiting behind a dead letter with the same ordering
-// key.
+// consecutive failures. - The last attempt failed, and no delivery has succeeded in the last 15 minutes. - The
+// latest deliveries expired. - There were at least 20 attempts in the last 15 minutes, and more than 5% of
+// them failed. - A delivery has waited for 5 minutes, or for an hour if the destination is paused. - Events
+// are waiting behind a dead letter with the same ordering key.
 // - `failing`: Most or all deliveries are failing. At least one of these conditions is true: - There were 10
 // consecutive failures. - There were at least 20 attempts in the last 15 minutes, and more than half of them
 // failed. - The receiver rejected the credential. - The target, such as a URL, table or queue, was not found.
@@ -2184,6 +2321,9 @@ type ListAttemptsRequest struct {
 	Wait Duration `query:"wait" json:"-"`
 	// The read consistency. By default, the client reads its own writes.
 	Consistency Consistency `query:"consistency" json:"-"`
+	// If true, each attempt that sent the result of a transform includes `sent_payload` and `sent_request`, unless
+	// the event's payload has been deleted. Those of private events stay encrypted.
+	Payloads bool `query:"payloads" json:"-"`
 }
 
 // The response of `Attempts.List`.
@@ -2198,6 +2338,8 @@ type ListAttemptsResponse struct {
 	NextPageToken string `json:"next_page_token"`
 	// How far the search has reached, as the start time of an attempt. Unset if the search is complete.
 	SearchedTo *time.Time `json:"searched_to"`
+	// Always true. Nodes of versions before 0.3.0 leave it false, and ignore `payloads`.
+	SupportsPayloads bool `json:"supports_payloads"`
 }
 
 // ListChangesRequest is the argument of Changes.List.
@@ -2423,6 +2565,32 @@ type ListDestinationsWithoutTenantRequest struct {
 	PageToken string `query:"page_token" json:"-"`
 	// The read consistency. By default, the client reads its own writes.
 	Consistency Consistency `query:"consistency" json:"-"`
+}
+
+// ListEmailsRequest is the argument of Emails.List.
+type ListEmailsRequest struct {
+	// Returns only this tenant's emails. Defaults to all tenants.
+	Tenant *string `query:"tenant" json:"-"`
+	// Returns only emails in this state. Defaults to all states.
+	State EmailState `query:"state" json:"-"`
+	// The maximum number of emails to return, up to 1,000. Defaults to 50.
+	PageSize int64 `query:"page_size" json:"-"`
+	// The `next_page_token` of the previous response. Omit it for the first page.
+	PageToken string `query:"page_token" json:"-"`
+	// The read consistency. By default, the client reads its own writes.
+	Consistency Consistency `query:"consistency" json:"-"`
+}
+
+// The response of `Emails.List`.
+type ListEmailsResponse struct {
+	// An upper bound on the age of that state. Unset if unknown.
+	Age *Duration `json:"age"`
+	// The consistency token of the state that this response was read from.
+	Applied string `json:"applied"`
+	// The emails, newest first.
+	Emails []Email `json:"emails"`
+	// Pass this as `page_token` to get the next page. Empty on the last page.
+	NextPageToken string `json:"next_page_token"`
 }
 
 // ListEventTypesForTenantRequest is the argument of EventTypes.ListForTenant.
@@ -2700,6 +2868,9 @@ type MemberHealth struct {
 	Lag *Duration `json:"lag"`
 	// The member's connections to the other members, sorted by ID. A connection is listed once its state is known.
 	Links []PeerLink `json:"links"`
+	// The disk space, in bytes, that the member lacks for a snapshot that it needs. It cannot catch up until this
+	// is 0.
+	SnapshotMissingBytes int64 `json:"snapshot_missing_bytes"`
 	// How long a sync of the member's Raft log takes.
 	SyncDelay *Duration `json:"sync_delay"`
 	// The fault because of which the member has given up its shards and the leadership. It stays set for up to
@@ -2729,7 +2900,7 @@ type NextStep struct {
 
 // The next attempt.
 type NextStepAttempt struct {
-	// When the attempt is due. If this is in the past, the attempt is queued and starts as soon as possible.
+	// When the attempt is due. If this is in the past, the attempt is in progress or waits for `waits_for`.
 	Due *time.Time `json:"due"`
 	// Why the responding node cannot decrypt the destination's credential. Empty if it can. The node that delivers
 	// to the destination normally has the same encryption keys. If this field is set, the attempt will therefore
@@ -2739,6 +2910,10 @@ type NextStepAttempt struct {
 	RetriesMax int64 `json:"retries_max"`
 	// The number of the retry, or 0 for the first attempt of a run.
 	Retry int64 `json:"retry"`
+	// What the attempt waits for besides its due time. This is estimated from the recorded attempts.
+	WaitsFor WaitReason `json:"waits_for"`
+	// When that wait is expected to end. Other deliveries may then go first. Unset if the time is unknown.
+	WaitsUntil *time.Time `json:"waits_until"`
 }
 
 // The delivery was cancelled because its destination was deleted, its transform cancelled it, or a replay with
@@ -2806,6 +2981,8 @@ type NextStepHeld struct {
 type NextStepWaiting struct {
 	// The ID of the earliest event that the delivery is waiting for.
 	Event string `json:"event"`
+	// When that event's next attempt is due. Unset unless one is scheduled for a future time.
+	Until *time.Time `json:"until"`
 }
 
 // A reason why a running node cannot do its work.
@@ -3265,6 +3442,9 @@ type ReplayPart struct {
 	Discarded int64 `json:"discarded"`
 	// Dead letters that expired.
 	Expired int64 `json:"expired"`
+	// Deliveries that the replay would skip because their events are private. To replay such an event, supply its
+	// key.
+	PrivateSkipped int64 `json:"private_skipped"`
 	// Deliveries that are due or are waiting for a retry. A replay skips them.
 	Scheduled int64 `json:"scheduled"`
 	// The start of the interval. It ends at the start of the next one, or at the response's `until`.
@@ -3508,9 +3688,9 @@ type RevokeAPIKeyResponse struct {
 // - `tenant`: Full access to one tenant's destinations, routes, events and deliveries.
 // - `publisher`: Can only publish events, for one tenant or for all.
 // - `reader`: Read-only access to one tenant or to all.
-// - `backend`: A role for your product's backend. It can publish events, create tenants and create portal
-// links, for all tenants. The key itself cannot read, change or delete anything, but the portal links that it
-// creates can. Requires cluster data format 3.
+// - `backend`: A role for your product's backend. It can publish events, create tenants, set their contacts
+// and create portal links, for all tenants. The key itself cannot read, change or delete anything else, but
+// the portal links that it creates can. Requires cluster data format 3.
 // - `metrics`: Can only read the nodes' metrics at `/metrics`. Requires cluster data format 3.
 // - `backup`: Can only take backups. A backup contains the data of all tenants. Requires cluster data format
 // 3.
@@ -3661,6 +3841,26 @@ type SampleEventInput struct {
 	EventType string `json:"event_type,omitempty"`
 	// The payload.
 	Payload Bytes `json:"payload,omitempty"`
+}
+
+// SetContactsRequest is the argument of Emails.SetContacts.
+type SetContactsRequest struct {
+	Tenant string `path:"tenant" json:"-"`
+	// Up to 5 different addresses such as `ops@example.com`, each of up to 254 ASCII characters and without a
+	// display name. An empty list removes all contacts.
+	Addresses []string `json:"addresses,omitempty"`
+	// An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect
+	// for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry
+	// counts as a new request.
+	RequestID string `json:"request_id,omitempty"`
+}
+
+// The response of `Emails.SetContacts`.
+type SetContactsResponse struct {
+	// The contacts that this request set.
+	Contacts *Contacts `json:"contacts"`
+	// A consistency token. Pass it as `consistency.at_least` to read this change from any node.
+	Token string `json:"token"`
 }
 
 // SetIssuerRequest is the argument of Issuer.Set.
@@ -4280,6 +4480,26 @@ type VerifyClusterResponse struct {
 	// The log index at which the states are compared.
 	Index int64 `json:"index"`
 }
+
+// What an attempt waits for besides its due time.
+//
+// - `circuit_breaker`: The destination is failing, and receives only single events as probes.
+// - `throttling`: The destination is slowed down, because it responded with 429 or a similar error.
+// - `rate_limit`: The destination's rate limit.
+// - `batch`: The batch is not full yet.
+// - `concurrency`: Earlier deliveries use up the destination's concurrency.
+// - `recovery`: A recovery has yet to replay earlier events with the same ordering key.
+type WaitReason string
+
+// The values of WaitReason.
+const (
+	WaitReasonCircuitBreaker WaitReason = "circuit_breaker"
+	WaitReasonThrottling     WaitReason = "throttling"
+	WaitReasonRateLimit      WaitReason = "rate_limit"
+	WaitReasonBatch          WaitReason = "batch"
+	WaitReasonConcurrency    WaitReason = "concurrency"
+	WaitReasonRecovery       WaitReason = "recovery"
+)
 
 // An event to publish.
 type newEventInput struct {

@@ -548,6 +548,41 @@ class Destinations:
         )
 
 
+class Emails:
+    def __init__(self, transport: Transport) -> None:
+        self._transport = transport
+
+    def get_contacts(
+        self, *, timeout: float | None = None, **request: Unpack[types.EmailsGetContactsArguments]
+    ) -> types.GetContactsResponse:
+        """Returns a tenant's contacts."""
+        return cast(
+            types.GetContactsResponse,
+            self._transport.call(
+                Operation("GET", ("/v1/tenants/{tenant}/contacts",), has_consistency=True), request, timeout
+            ),
+        )
+
+    def list(
+        self, *, timeout: float | None = None, **request: Unpack[types.EmailsListArguments]
+    ) -> Pages[types.ListEmailsResponse, types.Email]:
+        """Lists the emails of the last 7 days, newest first."""
+        return Pages(
+            self._transport, Operation("GET", ("/v1/emails",), has_consistency=True), request, timeout, "emails"
+        )
+
+    def set_contacts(
+        self, *, timeout: float | None = None, **request: Unpack[types.EmailsSetContactsArguments]
+    ) -> types.SetContactsResponse:
+        """Replaces a tenant's contacts."""
+        return cast(
+            types.SetContactsResponse,
+            self._transport.call(
+                Operation("POST", ("/v1/tenants/{tenant}/contacts:set",), has_request_id=True), request, timeout
+            ),
+        )
+
+
 class EventTypes:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
@@ -1039,6 +1074,7 @@ class Services:
         self.dead_letters = DeadLetters(transport)
         self.deliveries = Deliveries(transport)
         self.destinations = Destinations(transport)
+        self.emails = Emails(transport)
         self.event_types = EventTypes(transport)
         self.events = Events(transport)
         self.issuer = Issuer(transport)
@@ -1599,6 +1635,41 @@ class AsyncDestinations:
         )
 
 
+class AsyncEmails:
+    def __init__(self, transport: AsyncTransport) -> None:
+        self._transport = transport
+
+    async def get_contacts(
+        self, *, timeout: float | None = None, **request: Unpack[types.EmailsGetContactsArguments]
+    ) -> types.GetContactsResponse:
+        """Returns a tenant's contacts."""
+        return cast(
+            types.GetContactsResponse,
+            await self._transport.call(
+                Operation("GET", ("/v1/tenants/{tenant}/contacts",), has_consistency=True), request, timeout
+            ),
+        )
+
+    def list(
+        self, *, timeout: float | None = None, **request: Unpack[types.EmailsListArguments]
+    ) -> AsyncPages[types.ListEmailsResponse, types.Email]:
+        """Lists the emails of the last 7 days, newest first."""
+        return AsyncPages(
+            self._transport, Operation("GET", ("/v1/emails",), has_consistency=True), request, timeout, "emails"
+        )
+
+    async def set_contacts(
+        self, *, timeout: float | None = None, **request: Unpack[types.EmailsSetContactsArguments]
+    ) -> types.SetContactsResponse:
+        """Replaces a tenant's contacts."""
+        return cast(
+            types.SetContactsResponse,
+            await self._transport.call(
+                Operation("POST", ("/v1/tenants/{tenant}/contacts:set",), has_request_id=True), request, timeout
+            ),
+        )
+
+
 class AsyncEventTypes:
     def __init__(self, transport: AsyncTransport) -> None:
         self._transport = transport
@@ -2110,6 +2181,7 @@ class AsyncServices:
         self.dead_letters = AsyncDeadLetters(transport)
         self.deliveries = AsyncDeliveries(transport)
         self.destinations = AsyncDestinations(transport)
+        self.emails = AsyncEmails(transport)
         self.event_types = AsyncEventTypes(transport)
         self.events = AsyncEvents(transport)
         self.issuer = AsyncIssuer(transport)

@@ -46,7 +46,7 @@ class Excerpt(TypedDict):
 
 class SentPayload(TypedDict):
     """
-    The payload that the transform produced. Set only in an event's history, and only on the first attempt that sent this payload. One response contains up to 1.25 MiB of such payloads in total.
+    The payload that the transform produced. A list of attempts includes it if `payloads` is set. An event's history includes it on the first attempt that sent it, for up to 1.25 MiB of such payloads in total.
     """
 
     base64: str
@@ -262,6 +262,7 @@ ChangeFact: TypeAlias = Literal[
     "tenant_removal_started",
     "issuer_updated",
     "issuer_key_rotated",
+    "contacts_updated",
 ]
 """
 The type of a change.
@@ -307,6 +308,7 @@ The type of a change.
 - `tenant_removal_started`: The deletion of a tenant and all its data started. `CHANGE_FACT_TENANT_REMOVED` is recorded when the deletion finishes.
 - `issuer_updated`: The issuer's URL was set or changed, or the issuer was turned off.
 - `issuer_key_rotated`: The issuer's signing key was rotated.
+- `contacts_updated`: A tenant's contacts were replaced. The addresses are not recorded.
 """
 
 
@@ -316,6 +318,21 @@ class ConsistencyInputWithAtLeast(TypedDict):
     """
 
     at_least: str
+
+
+class Contacts(TypedDict):
+    """
+    The people who get emails about a tenant's destinations.
+    """
+
+    addresses: list[str]
+    """
+    The email addresses.
+    """
+    tenant: str
+    """
+    The tenant's ID.
+    """
 
 
 class Copying(TypedDict):
@@ -512,7 +529,7 @@ Why a delivery became a dead letter.
 
 - `permanent`: The failure was permanent.
 - `attempts_exhausted`: The last retry that the retry policy allows failed.
-- `window_exhausted`: The next retry would have been outside the retry window.
+- `window_exhausted`: The retry window ended before the next attempt.
 """
 
 
@@ -798,6 +815,28 @@ class DrainNodeResponse(TypedDict):
     """
 
 
+EmailState: TypeAlias = Literal["pending", "sent", "failed", "cancelled"]
+"""
+Whether an email has been sent.
+
+- `pending`: The email waits for its next attempt.
+- `sent`: The SMTP server accepted the email.
+- `failed`: The SMTP server rejected the email, or did not accept it within 24 hours.
+- `cancelled`: The email was not sent, because a later one contradicts it, its contact was removed, or its destination was paused or deleted.
+"""
+
+
+EmailTopic: TypeAlias = Literal["failing", "disable_warning", "recovered", "dead_letters_expiring"]
+"""
+What an email reports.
+
+- `failing`: A destination is failing.
+- `disable_warning`: A destination is about to be disabled.
+- `recovered`: A destination has recovered.
+- `dead_letters_expiring`: A destination's dead letters are about to expire.
+"""
+
+
 class Payload(TypedDict):
     """
     The payload, up to 1 MiB. It is exactly as it was published, unless `sealed` is true, in which case it is encrypted. Empty if the request did not ask for the payload. An empty payload is omitted in JSON.
@@ -896,7 +935,7 @@ class EventError(TypedDict):
     violations: NotRequired[list[Violation]]
 
 
-EventOutcome: TypeAlias = Literal["delivered", "waiting", "failed", "unrouted"]
+EventOutcome: TypeAlias = Literal["delivered", "waiting", "failed", "unrouted", "cancelled"]
 """
 The combined result of an event's deliveries. An event with several deliveries can be both waiting and failed.
 
@@ -904,6 +943,7 @@ The combined result of an event's deliveries. An event with several deliveries c
 - `waiting`: At least one delivery is waiting for its first attempt or for a retry.
 - `failed`: At least one delivery is a dead letter, has expired or was discarded.
 - `unrouted`: No route matched the event.
+- `cancelled`: At least one delivery was cancelled by a transform, excluded by a replay's filters, or had its destination deleted.
 """
 
 
@@ -1147,6 +1187,25 @@ class FinishBackupResponse(TypedDict):
     """
 
 
+class GetContactsResponse(TypedDict):
+    """
+    The response of `Emails.GetContacts`.
+    """
+
+    age: str | None
+    """
+    An upper bound on the age of that state. Unset if unknown.
+    """
+    applied: str
+    """
+    The consistency token of the state that this response was read from.
+    """
+    contacts: Contacts | None
+    """
+    The tenant's contacts.
+    """
+
+
 class GetEventResponse(TypedDict):
     """
     The response of `Events.Get`.
@@ -1236,12 +1295,40 @@ class GetSubjectResponse(TypedDict):
     """
 
 
+HealthReason: TypeAlias = Literal[
+    "disabled",
+    "failures",
+    "auth_or_missing",
+    "rate",
+    "expired",
+    "blocked",
+    "ordering",
+    "overdue",
+    "retrying",
+    "paused",
+]
+"""
+Why a destination is not healthy.
+
+- `disabled`: The destination is disabled.
+- `failures`: The latest attempts all failed.
+- `auth_or_missing`: The credential was rejected, or the target was not found.
+- `rate`: Too many attempts failed in the last 15 minutes.
+- `expired`: The latest deliveries expired.
+- `blocked`: Events are waiting behind a dead letter with the same ordering key.
+- `ordering`: An event has waited for 5 minutes behind an earlier event with the same ordering key.
+- `overdue`: An attempt is 5 minutes overdue.
+- `retrying`: A delivery is still being retried after 5 minutes.
+- `paused`: The destination is paused, and a delivery has waited for an hour.
+"""
+
+
 HealthStatus: TypeAlias = Literal["healthy", "degraded", "failing"]
 """
 A summary of a destination's health.
 
 - `healthy`: Deliveries are succeeding.
-- `degraded`: Some deliveries are failing or late. At least one of these conditions is true: - There were 3 consecutive failures. - There were at least 20 attempts in the last 15 minutes, and more than 5% of them failed. - A delivery is 5 minutes overdue. - Events are waiting behind a dead letter with the same ordering key.
+- `degraded`: Some deliveries are failing or late. At least one of these conditions is true: - There were 3 consecutive failures. - The last attempt failed, and no delivery has succeeded in the last 15 minutes. - The latest deliveries expired. - There were at least 20 attempts in the last 15 minutes, and more than 5% of them failed. - A delivery has waited for 5 minutes, or for an hour if the destination is paused. - Events are waiting behind a dead letter with the same ordering key.
 - `failing`: Most or all deliveries are failing. At least one of these conditions is true: - There were 10 consecutive failures. - There were at least 20 attempts in the last 15 minutes, and more than half of them failed. - The receiver rejected the credential. - The target, such as a URL, table or queue, was not found. - The destination is disabled.
 """
 
@@ -1571,29 +1658,6 @@ class NewEventInput(TypedDict):
     """
 
 
-class NextStepAttempt(TypedDict):
-    """
-    The next attempt.
-    """
-
-    due: str | None
-    """
-    When the attempt is due. If this is in the past, the attempt is queued and starts as soon as possible.
-    """
-    locked: str
-    """
-    Why the responding node cannot decrypt the destination's credential. Empty if it can. The node that delivers to the destination normally has the same encryption keys. If this field is set, the attempt will therefore not start even when it is due.
-    """
-    retries_max: int
-    """
-    The number of retries per run that the destination's retry policy allows.
-    """
-    retry: int
-    """
-    The number of the retry, or 0 for the first attempt of a run.
-    """
-
-
 class NextStepCancelled(TypedDict):
     """
     The delivery was cancelled because its destination was deleted, its transform cancelled it, or a replay with `refilter` excluded the event.
@@ -1685,29 +1749,6 @@ class NextStepExpired(TypedDict):
     """
 
 
-class NextStepHeld(TypedDict):
-    """
-    The delivery is waiting until its destination is resumed.
-    """
-
-    since: str | None
-    """
-    When the destination was paused or disabled.
-    """
-    state: DestinationState | None
-    """
-    Whether the destination is paused or disabled.
-    """
-    then: NextStepAttempt | None
-    """
-    The attempt that follows once the destination is resumed.
-    """
-    why: str | None
-    """
-    Why the destination is disabled.
-    """
-
-
 class NextStepWaiting(TypedDict):
     """
     The delivery is waiting for earlier events with the same ordering key.
@@ -1717,14 +1758,10 @@ class NextStepWaiting(TypedDict):
     """
     The ID of the earliest event that the delivery is waiting for.
     """
-
-
-class NextStepWithAttempt(TypedDict):
+    until: str | None
     """
-    An attempt is scheduled.
+    When that event's next attempt is due. Unset unless one is scheduled for a future time.
     """
-
-    attempt: NextStepAttempt | None
 
 
 class NextStepWithCancelled(TypedDict):
@@ -1765,14 +1802,6 @@ class NextStepWithExpired(TypedDict):
     """
 
     expired: NextStepExpired | None
-
-
-class NextStepWithHeld(TypedDict):
-    """
-    The destination is paused or disabled.
-    """
-
-    held: NextStepHeld | None
 
 
 class NextStepWithWaiting(TypedDict):
@@ -2335,6 +2364,10 @@ class ReplayPart(TypedDict):
     """
     Dead letters that expired.
     """
+    private_skipped: int
+    """
+    Deliveries that the replay would skip because their events are private. To replay such an event, supply its key.
+    """
     scheduled: int
     """
     Deliveries that are due or are waiting for a retry. A replay skips them.
@@ -2541,7 +2574,7 @@ The permissions of an API key.
 - `tenant`: Full access to one tenant's destinations, routes, events and deliveries.
 - `publisher`: Can only publish events, for one tenant or for all.
 - `reader`: Read-only access to one tenant or to all.
-- `backend`: A role for your product's backend. It can publish events, create tenants and create portal links, for all tenants. The key itself cannot read, change or delete anything, but the portal links that it creates can. Requires cluster data format 3.
+- `backend`: A role for your product's backend. It can publish events, create tenants, set their contacts and create portal links, for all tenants. The key itself cannot read, change or delete anything else, but the portal links that it creates can. Requires cluster data format 3.
 - `metrics`: Can only read the nodes' metrics at `/metrics`. Requires cluster data format 3.
 - `backup`: Can only take backups. A backup contains the data of all tenants. Requires cluster data format 3.
 """
@@ -2721,6 +2754,36 @@ class SampleEventInput(TypedDict):
     payload: NotRequired[str | Payload2]
     """
     The payload.
+    """
+
+
+class SetContactsRequest(TypedDict):
+    """
+    The request of `Emails.SetContacts`.
+    """
+
+    addresses: NotRequired[list[str]]
+    """
+    Up to 5 different addresses such as `ops@example.com`, each of up to 254 ASCII characters and without a display name. An empty list removes all contacts.
+    """
+    request_id: NotRequired[str]
+    """
+    An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
+    """
+
+
+class SetContactsResponse(TypedDict):
+    """
+    The response of `Emails.SetContacts`.
+    """
+
+    contacts: Contacts | None
+    """
+    The contacts that this request set.
+    """
+    token: str
+    """
+    A consistency token. Pass it as `consistency.at_least` to read this change from any node.
     """
 
 
@@ -3468,6 +3531,19 @@ class VerifyClusterResponse(TypedDict):
     """
 
 
+WaitReason: TypeAlias = Literal["circuit_breaker", "throttling", "rate_limit", "batch", "concurrency", "recovery"]
+"""
+What an attempt waits for besides its due time.
+
+- `circuit_breaker`: The destination is failing, and receives only single events as probes.
+- `throttling`: The destination is slowed down, because it responded with 429 or a similar error.
+- `rate_limit`: The destination's rate limit.
+- `batch`: The batch is not full yet.
+- `concurrency`: Earlier deliveries use up the destination's concurrency.
+- `recovery`: A recovery has yet to replay earlier events with the same ordering key.
+"""
+
+
 class ApiKeysCreateArguments(TypedDict):
     all_tenants: NotRequired[bool]
     """
@@ -3864,6 +3940,18 @@ class DestinationsTestDraftArguments(TypedDict):
     settings: NotRequired[dict[str, Any]]
     """
     The destination's settings, as a JSON object of up to 16 KiB. The fields depend on the destination type.
+    """
+    tenant: str
+
+
+class EmailsSetContactsArguments(TypedDict):
+    addresses: NotRequired[list[str]]
+    """
+    Up to 5 different addresses such as `ops@example.com`, each of up to 254 ASCII characters and without a display name. An empty list removes all contacts.
+    """
+    request_id: NotRequired[str]
+    """
+    An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
     """
     tenant: str
 
@@ -4746,7 +4834,7 @@ class DeadLetter(TypedDict):
     """
     cause: Cause | None
     """
-    The cause of the last attempt's failure.
+    The cause of the last attempt's failure. If the retry window ended while the delivery waited at a failing destination, `cause` and `status` are those of the destination's last failure, from data format 4 on.
     """
     delivery: str
     """
@@ -4771,6 +4859,10 @@ class DeadLetter(TypedDict):
     event_type: str
     """
     The event's type.
+    """
+    not_sent: bool
+    """
+    Whether the run ended without any request for this event. Before data format 4, this was recorded only for failed scripts.
     """
     reason: DeathReason | None
     """
@@ -4834,6 +4926,10 @@ class DeadLetterJob(TypedDict):
     present_destination: str
     """
     For a replay to all of a tenant's destinations, the ID of the destination that the job is processing. Empty before the job reaches the first destination and after it finishes the last.
+    """
+    private_skipped: int
+    """
+    For a replay of a time range, the number of deliveries that it skips because their events are private, counted when the job started. If `total` is unset, there may be more. Before data format 4, only the response that starts the job has this number.
     """
     rate_limit: int
     """
@@ -4967,6 +5063,57 @@ class DiscardResult(TypedDict):
     outcome: DiscardResultOutcome | None
     """
     The result for this delivery.
+    """
+
+
+class Email(TypedDict):
+    """
+    One message to one contact.
+    """
+
+    address: str
+    """
+    The contact's address.
+    """
+    attempts: int
+    """
+    The number of recorded attempts to send it.
+    """
+    created: str | None
+    """
+    When the email was queued.
+    """
+    destination: str
+    """
+    The ID of the destination that the email is about.
+    """
+    email: str
+    """
+    The email's ID, which is also the part of its `Message-ID` header before the `@`.
+    """
+    error: str
+    """
+    Why the last attempt failed, with the SMTP server's response. Empty if it succeeded.
+    """
+    finished: str | None
+    """
+    When the email was sent, failed or was cancelled.
+    """
+    next_attempt: str | None
+    """
+    When the next attempt is due. Set only while the email is pending.
+    """
+    state: EmailState | None
+    """
+    Whether the email has been sent.
+    """
+    tenant: str
+    """
+    The tenant's ID.
+    """
+    topic: EmailTopic | None
+    """
+    What the email reports.
     """
 
 
@@ -5116,13 +5263,29 @@ class Health(TypedDict):
     """
     The number of failed attempts since the last success.
     """
+    last_cause: Cause | None
+    """
+    The cause of the last failed attempt. Unset if `failures` is 0.
+    """
     last_delivered: str | None
     """
     When a delivery last succeeded. Unset if none has succeeded since the cluster began to track this.
     """
+    last_status: int
+    """
+    The status code of the last failed attempt. 0 if it had none, or if `failures` is 0.
+    """
+    ordering_key: str
+    """
+    An ordering key whose events have waited for an earlier event for 5 minutes. Empty if there is none.
+    """
     overdue: str | None
     """
     How long the oldest due delivery has been waiting. Unset if none is due, or if the destination is paused or disabled.
+    """
+    reason: HealthReason | None
+    """
+    The main reason why the destination is not healthy.
     """
     recent_delivered: int
     """
@@ -5393,6 +5556,29 @@ class ListDeliveriesResponse(TypedDict):
     """
 
 
+class ListEmailsResponse(TypedDict):
+    """
+    The response of `Emails.List`.
+    """
+
+    age: str | None
+    """
+    An upper bound on the age of that state. Unset if unknown.
+    """
+    applied: str
+    """
+    The consistency token of the state that this response was read from.
+    """
+    emails: list[Email]
+    """
+    The emails, newest first.
+    """
+    next_page_token: str
+    """
+    Pass this as `page_token` to get the next page. Empty on the last page.
+    """
+
+
 class ListRoutesResponse(TypedDict):
     """
     The response of `Routes.List`.
@@ -5460,6 +5646,10 @@ class MemberHealth(TypedDict):
     """
     The member's connections to the other members, sorted by ID. A connection is listed once its state is known.
     """
+    snapshot_missing_bytes: int
+    """
+    The disk space, in bytes, that the member lacks for a snapshot that it needs. It cannot catch up until this is 0.
+    """
     sync_delay: str | None
     """
     How long a sync of the member's Raft log takes.
@@ -5470,17 +5660,74 @@ class MemberHealth(TypedDict):
     """
 
 
-NextStep: TypeAlias = (
-    NextStepWithWaiting
-    | NextStepWithAttempt
-    | NextStepWithHeld
-    | NextStepWithDelivered
-    | NextStepWithDead
-    | NextStepWithExpired
-    | NextStepWithDiscarded
-    | NextStepWithCancelled
-    | None
-)
+class NextStepAttempt(TypedDict):
+    """
+    The next attempt.
+    """
+
+    due: str | None
+    """
+    When the attempt is due. If this is in the past, the attempt is in progress or waits for `waits_for`.
+    """
+    locked: str
+    """
+    Why the responding node cannot decrypt the destination's credential. Empty if it can. The node that delivers to the destination normally has the same encryption keys. If this field is set, the attempt will therefore not start even when it is due.
+    """
+    retries_max: int
+    """
+    The number of retries per run that the destination's retry policy allows.
+    """
+    retry: int
+    """
+    The number of the retry, or 0 for the first attempt of a run.
+    """
+    waits_for: WaitReason | None
+    """
+    What the attempt waits for besides its due time. This is estimated from the recorded attempts.
+    """
+    waits_until: str | None
+    """
+    When that wait is expected to end. Other deliveries may then go first. Unset if the time is unknown.
+    """
+
+
+class NextStepHeld(TypedDict):
+    """
+    The delivery is waiting until its destination is resumed.
+    """
+
+    since: str | None
+    """
+    When the destination was paused or disabled.
+    """
+    state: DestinationState | None
+    """
+    Whether the destination is paused or disabled.
+    """
+    then: NextStepAttempt | None
+    """
+    The attempt that follows once the destination is resumed.
+    """
+    why: str | None
+    """
+    Why the destination is disabled.
+    """
+
+
+class NextStepWithAttempt(TypedDict):
+    """
+    An attempt is scheduled.
+    """
+
+    attempt: NextStepAttempt | None
+
+
+class NextStepWithHeld(TypedDict):
+    """
+    The destination is paused or disabled.
+    """
+
+    held: NextStepHeld | None
 
 
 class PauseDeadLetterJobResponse(TypedDict):
@@ -6115,6 +6362,10 @@ class AttemptsListArguments(TypedDict):
     How long to wait for a new attempt if there is none to return, up to 30 seconds. By default, the call returns immediately. Requires `by_record` and data format 2, and cannot be combined with `until`. If `wait` is set, every response has a `next_page_token`. You can pass it to any node to continue without gaps or duplicates. If you set neither `since` nor `page_token`, the list contains only attempts that are recorded from now on. The call fails with UNAVAILABLE if the node falls behind the cluster while it waits.
     """
     consistency: NotRequired[ConsistencyInput]
+    payloads: NotRequired[bool]
+    """
+    If true, each attempt that sent the result of a transform includes `sent_payload` and `sent_request`, unless the event's payload has been deleted. Those of private events stay encrypted.
+    """
 
 
 class ChangesListArguments(TypedDict):
@@ -6504,6 +6755,31 @@ class DestinationsUpdateArguments(TypedDict):
     destination: str
 
 
+class EmailsGetContactsArguments(TypedDict):
+    tenant: str
+    consistency: NotRequired[ConsistencyInput]
+
+
+class EmailsListArguments(TypedDict):
+    tenant: NotRequired[str]
+    """
+    Returns only this tenant's emails. Defaults to all tenants.
+    """
+    state: NotRequired[EmailState]
+    """
+    Returns only emails in this state. Defaults to all states.
+    """
+    page_size: NotRequired[int]
+    """
+    The maximum number of emails to return, up to 1,000. Defaults to 50.
+    """
+    page_token: NotRequired[str]
+    """
+    The `next_page_token` of the previous response. Omit it for the first page.
+    """
+    consistency: NotRequired[ConsistencyInput]
+
+
 class EventTypesGetArguments(TypedDict):
     event_type: str
     consistency: NotRequired[ConsistencyInput]
@@ -6757,6 +7033,10 @@ class Attempt(TypedDict):
     """
     The ID of the node that made the attempt.
     """
+    not_sent: bool
+    """
+    Whether this record describes no request, for example because the event expired, its retry window ended while it waited, or a script failed. `failure` gives the reason.
+    """
     number: int
     """
     The attempt's number within its run, starting at 1.
@@ -6787,7 +7067,7 @@ class Attempt(TypedDict):
     """
     sent_payload: SentPayload | None
     """
-    The payload that the transform produced. Set only in an event's history, and only on the first attempt that sent this payload. One response contains up to 1.25 MiB of such payloads in total.
+    The payload that the transform produced. A list of attempts includes it if `payloads` is set. An event's history includes it on the first attempt that sent it, for up to 1.25 MiB of such payloads in total.
     """
     sent_request: SentRequest | None
     """
@@ -7057,68 +7337,6 @@ class DiscardDeadLettersResponse(TypedDict):
     """
 
 
-class ExplainedDelivery(TypedDict):
-    """
-    A delivery with its attempts and its next step.
-    """
-
-    attempts: list[Attempt]
-    """
-    The attempts of all runs, oldest first. The list is limited to the latest 256 attempts, and to fewer if the response would otherwise contain more than 1,000 attempts for the event. If there are many attempts, the excerpt of each receiver's response is shortened to as little as 1 KiB. `Attempts.List` returns the full records.
-    """
-    delivery: Delivery | None
-    """
-    The current state of the delivery.
-    """
-    destination: Destination | None
-    """
-    The destination, without its credential.
-    """
-    next: NextStep | None
-    """
-    What happens next.
-    """
-    owner: Owner | None
-    """
-    The node that delivers to the destination.
-    """
-
-
-class GetDeadLetterResponse(TypedDict):
-    """
-    The response of `DeadLetters.Get`.
-    """
-
-    age: str | None
-    """
-    An upper bound on the age of that state. Unset if unknown.
-    """
-    applied: str
-    """
-    The consistency token of the state that this response was read from.
-    """
-    dead_letter: DeadLetter | None
-    """
-    The dead letter.
-    """
-    event: Event | None
-    """
-    The event, without its payload.
-    """
-    kept_until: str | None
-    """
-    When the dead letter expires.
-    """
-    payload_bytes: int
-    """
-    The size of the payload in bytes.
-    """
-    story: ExplainedDelivery | None
-    """
-    The delivery's history, with the attempts of all runs and the node that delivers to the destination.
-    """
-
-
 class GetDestinationResponse(TypedDict):
     """
     The response of `Destinations.Get`.
@@ -7247,6 +7465,10 @@ class ListAttemptsResponse(TypedDict):
     searched_to: str | None
     """
     How far the search has reached, as the start time of an attempt. Unset if the search is complete.
+    """
+    supports_payloads: bool
+    """
+    Always true. Nodes of versions before 0.3.0 leave it false, and ignore `payloads`.
     """
 
 
@@ -7393,6 +7615,19 @@ class Member(TypedDict):
     """
     The Pushrail version that the member runs, such as `0.2.0`. Empty if the member has not reported to the leader, or if the member or the leader runs a version older than 0.2.0. The responding node always knows its own version.
     """
+
+
+NextStep: TypeAlias = (
+    NextStepWithWaiting
+    | NextStepWithAttempt
+    | NextStepWithHeld
+    | NextStepWithDelivered
+    | NextStepWithDead
+    | NextStepWithExpired
+    | NextStepWithDiscarded
+    | NextStepWithCancelled
+    | None
+)
 
 
 class PauseDestinationResponse(TypedDict):
@@ -7626,6 +7861,90 @@ class CreateDestinationResponse(TypedDict):
     """
 
 
+class ExplainedDelivery(TypedDict):
+    """
+    A delivery with its attempts and its next step.
+    """
+
+    attempts: list[Attempt]
+    """
+    The attempts of all runs, oldest first. The list is limited to the latest 256 attempts, and to fewer if the response would otherwise contain more than 1,000 attempts for the event. If there are many attempts, the excerpt of each receiver's response is shortened to as little as 1 KiB. `Attempts.List` returns the full records.
+    """
+    delivery: Delivery | None
+    """
+    The current state of the delivery.
+    """
+    destination: Destination | None
+    """
+    The destination, without its credential.
+    """
+    next: NextStep | None
+    """
+    What happens next.
+    """
+    owner: Owner | None
+    """
+    The node that delivers to the destination.
+    """
+
+
+class GetDeadLetterResponse(TypedDict):
+    """
+    The response of `DeadLetters.Get`.
+    """
+
+    age: str | None
+    """
+    An upper bound on the age of that state. Unset if unknown.
+    """
+    applied: str
+    """
+    The consistency token of the state that this response was read from.
+    """
+    dead_letter: DeadLetter | None
+    """
+    The dead letter.
+    """
+    event: Event | None
+    """
+    The event, without its payload.
+    """
+    kept_until: str | None
+    """
+    When the dead letter expires.
+    """
+    payload_bytes: int
+    """
+    The size of the payload in bytes.
+    """
+    story: ExplainedDelivery | None
+    """
+    The delivery's history, with the attempts of all runs and the node that delivers to the destination.
+    """
+
+
+class GetKindResponse(TypedDict):
+    """
+    The response of `Kinds.Get`.
+    """
+
+    kind: Kind | None
+    """
+    The destination type.
+    """
+
+
+class PublishBatchResponse(TypedDict):
+    """
+    The response of `Publisher.PublishBatch`.
+    """
+
+    results: list[PublishResult]
+    """
+    One result for each event, in the order of the request.
+    """
+
+
 class ExplainEventResponse(TypedDict):
     """
     The response of `Events.Explain`.
@@ -7658,26 +7977,4 @@ class ExplainEventResponse(TypedDict):
     payload_bytes: int
     """
     The size of the payload in bytes.
-    """
-
-
-class GetKindResponse(TypedDict):
-    """
-    The response of `Kinds.Get`.
-    """
-
-    kind: Kind | None
-    """
-    The destination type.
-    """
-
-
-class PublishBatchResponse(TypedDict):
-    """
-    The response of `Publisher.PublishBatch`.
-    """
-
-    results: list[PublishResult]
-    """
-    One result for each event, in the order of the request.
     """

@@ -367,6 +367,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/emails": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists the emails of the last 7 days, newest first
+         * @description If you set `state`, a page can be short or empty even if more emails follow.
+         */
+        get: operations["Emails_List"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/event-types": {
         parameters: {
             query?: never;
@@ -771,6 +791,43 @@ export interface paths {
         get: operations["Attempts_List"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/tenants/{tenant}/contacts": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns a tenant's contacts */
+        get: operations["Emails_GetContacts"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/tenants/{tenant}/contacts:set": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Replaces a tenant's contacts
+         * @description They get emails only if the nodes have an SMTP server (`email.server`). Requires data format 4.
+         */
+        post: operations["Emails_SetContacts"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1197,7 +1254,7 @@ export interface paths {
         put?: never;
         /**
          * Sends a test event to a destination
-         * @description The result shows the request that was sent, the receiver's response, and the outcome that a real attempt would have. The node that you call sends the event with the destination's credential, even if the destination is paused or disabled. A test is not a delivery, so it is not recorded, counted or retried.
+         * @description The result shows the request that was sent, the receiver's response, and the outcome that a real attempt would have. The node that you call sends the event with the destination's credential, even if the destination is paused or disabled. A test is not a delivery, so it is not recorded, counted or retried. If it succeeds, earlier failures no longer affect the destination's health, unless a script caused them.
          */
         post: operations["Destinations_Test"];
         delete?: never;
@@ -1724,6 +1781,8 @@ export interface components {
             next_due: string | null;
             /** @description The ID of the node that made the attempt. */
             node: number;
+            /** @description Whether this record describes no request, for example because the event expired, its retry window ended while it waited, or a script failed. `failure` gives the reason. */
+            not_sent: boolean;
             /** @description The attempt's number within its run, starting at 1. */
             number: number;
             /** @description When the attempt was recorded. */
@@ -1738,7 +1797,7 @@ export interface components {
             retry_after: string | null;
             /** @description The run that the attempt belongs to. A delivery's first run is 1, and each replay starts the next. */
             run: number;
-            /** @description The payload that the transform produced. Set only in an event's history, and only on the first attempt that sent this payload. One response contains up to 1.25 MiB of such payloads in total. */
+            /** @description The payload that the transform produced. A list of attempts includes it if `payloads` is set. An event's history includes it on the first attempt that sent it, for up to 1.25 MiB of such payloads in total. */
             sent_payload: {
                 base64: string;
                 text: string | null;
@@ -1960,9 +2019,10 @@ export interface components {
          *     - `tenant_removal_started`: The deletion of a tenant and all its data started. `CHANGE_FACT_TENANT_REMOVED` is recorded when the deletion finishes.
          *     - `issuer_updated`: The issuer's URL was set or changed, or the issuer was turned off.
          *     - `issuer_key_rotated`: The issuer's signing key was rotated.
+         *     - `contacts_updated`: A tenant's contacts were replaced. The addresses are not recorded.
          * @enum {string}
          */
-        ChangeFact: "tenant_created" | "tenant_updated" | "tenant_removed" | "destination_created" | "destination_updated" | "destination_paused" | "destination_resumed" | "destination_removed" | "deliveries_cancelled" | "credential_rotated" | "route_created" | "route_updated" | "route_removed" | "dead_letters_replayed" | "dead_letters_discarded" | "dead_letters_expired" | "job_started" | "job_done" | "job_cancelled" | "destination_disabled" | "member_added" | "member_moved" | "member_removed" | "api_key_created" | "api_key_revoked" | "deliveries_replayed" | "deliveries_retried" | "job_paused" | "job_resumed" | "deliveries_retransformed" | "event_expunged" | "expunge_started" | "expunge_done" | "cluster_resumed" | "event_type_created" | "event_type_updated" | "event_type_removed" | "portal_updated" | "tenant_removal_started" | "issuer_updated" | "issuer_key_rotated";
+        ChangeFact: "tenant_created" | "tenant_updated" | "tenant_removed" | "destination_created" | "destination_updated" | "destination_paused" | "destination_resumed" | "destination_removed" | "deliveries_cancelled" | "credential_rotated" | "route_created" | "route_updated" | "route_removed" | "dead_letters_replayed" | "dead_letters_discarded" | "dead_letters_expired" | "job_started" | "job_done" | "job_cancelled" | "destination_disabled" | "member_added" | "member_moved" | "member_removed" | "api_key_created" | "api_key_revoked" | "deliveries_replayed" | "deliveries_retried" | "job_paused" | "job_resumed" | "deliveries_retransformed" | "event_expunged" | "expunge_started" | "expunge_done" | "cluster_resumed" | "event_type_created" | "event_type_updated" | "event_type_removed" | "portal_updated" | "tenant_removal_started" | "issuer_updated" | "issuer_key_rotated" | "contacts_updated";
         /** @description The response of `Cluster.Status`. */
         ClusterStatusResponse: {
             /** @description An upper bound on the age of that state. Unset if unknown. */
@@ -2012,6 +2072,13 @@ export interface components {
         /** @description A consistency token from an earlier write or read. The response reflects that state or a later one. The node waits up to 4 seconds to catch up. */
         ConsistencyInput_With_at_least: {
             at_least: string;
+        };
+        /** @description The people who get emails about a tenant's destinations. */
+        Contacts: {
+            /** @description The email addresses. */
+            addresses: string[];
+            /** @description The tenant's ID. */
+            tenant: string;
         };
         /** @description The progress of a snapshot transfer to a member. */
         Copying: {
@@ -2287,7 +2354,7 @@ export interface components {
         DeadLetter: {
             /** @description The number of attempts in the run that failed. */
             attempts_made: number;
-            /** @description The cause of the last attempt's failure. */
+            /** @description The cause of the last attempt's failure. If the retry window ended while the delivery waited at a failing destination, `cause` and `status` are those of the destination's last failure, from data format 4 on. */
             cause: components["schemas"]["Cause"] | null;
             /** @description The delivery's ID (`dlv_…`). */
             delivery: string;
@@ -2301,6 +2368,8 @@ export interface components {
             event: string;
             /** @description The event's type. */
             event_type: string;
+            /** @description Whether the run ended without any request for this event. Before data format 4, this was recorded only for failed scripts. */
+            not_sent: boolean;
             /** @description Why the delivery became a dead letter. */
             reason: components["schemas"]["DeathReason"] | null;
             /** @description The run that failed. A delivery's first run is 1, and each replay starts the next. */
@@ -2341,6 +2410,8 @@ export interface components {
             passed: number;
             /** @description For a replay to all of a tenant's destinations, the ID of the destination that the job is processing. Empty before the job reaches the first destination and after it finishes the last. */
             present_destination: string;
+            /** @description For a replay of a time range, the number of deliveries that it skips because their events are private, counted when the job started. If `total` is unset, there may be more. Before data format 4, only the response that starts the job has this number. */
+            private_skipped: number;
             /** @description The job's maximum rate in events per second. If 0, the job runs as fast as the destination allows. */
             rate_limit: number;
             /** @description For a replay of a time range or a backfill, the start of the time range. The job covers events that were accepted at or after this time. Unset for other jobs. */
@@ -2393,7 +2464,7 @@ export interface components {
          *
          *     - `permanent`: The failure was permanent.
          *     - `attempts_exhausted`: The last retry that the retry policy allows failed.
-         *     - `window_exhausted`: The next retry would have been outside the retry window.
+         *     - `window_exhausted`: The retry window ended before the next attempt.
          * @enum {string}
          */
         DeathReason: "permanent" | "attempts_exhausted" | "window_exhausted";
@@ -2674,6 +2745,51 @@ export interface components {
             /** @description What the handover is waiting for. Empty once it is complete. */
             waits_for: string;
         };
+        /** @description One message to one contact. */
+        Email: {
+            /** @description The contact's address. */
+            address: string;
+            /** @description The number of recorded attempts to send it. */
+            attempts: number;
+            /** @description When the email was queued. */
+            created: string | null;
+            /** @description The ID of the destination that the email is about. */
+            destination: string;
+            /** @description The email's ID, which is also the part of its `Message-ID` header before the `@`. */
+            email: string;
+            /** @description Why the last attempt failed, with the SMTP server's response. Empty if it succeeded. */
+            error: string;
+            /** @description When the email was sent, failed or was cancelled. */
+            finished: string | null;
+            /** @description When the next attempt is due. Set only while the email is pending. */
+            next_attempt: string | null;
+            /** @description Whether the email has been sent. */
+            state: components["schemas"]["EmailState"] | null;
+            /** @description The tenant's ID. */
+            tenant: string;
+            /** @description What the email reports. */
+            topic: components["schemas"]["EmailTopic"] | null;
+        };
+        /**
+         * @description Whether an email has been sent.
+         *
+         *     - `pending`: The email waits for its next attempt.
+         *     - `sent`: The SMTP server accepted the email.
+         *     - `failed`: The SMTP server rejected the email, or did not accept it within 24 hours.
+         *     - `cancelled`: The email was not sent, because a later one contradicts it, its contact was removed, or its destination was paused or deleted.
+         * @enum {string}
+         */
+        EmailState: "pending" | "sent" | "failed" | "cancelled";
+        /**
+         * @description What an email reports.
+         *
+         *     - `failing`: A destination is failing.
+         *     - `disable_warning`: A destination is about to be disabled.
+         *     - `recovered`: A destination has recovered.
+         *     - `dead_letters_expiring`: A destination's dead letters are about to expire.
+         * @enum {string}
+         */
+        EmailTopic: "failing" | "disable_warning" | "recovered" | "dead_letters_expiring";
         /** @description A stored event. */
         Event: {
             /** @description When the event was accepted. */
@@ -2734,9 +2850,10 @@ export interface components {
          *     - `waiting`: At least one delivery is waiting for its first attempt or for a retry.
          *     - `failed`: At least one delivery is a dead letter, has expired or was discarded.
          *     - `unrouted`: No route matched the event.
+         *     - `cancelled`: At least one delivery was cancelled by a transform, excluded by a replay's filters, or had its destination deleted.
          * @enum {string}
          */
-        EventOutcome: "delivered" | "waiting" | "failed" | "unrouted";
+        EventOutcome: "delivered" | "waiting" | "failed" | "unrouted" | "cancelled";
         /** @description An event type that tenants can subscribe to. */
         EventType: {
             /** @description When the type was registered. */
@@ -2916,6 +3033,15 @@ export interface components {
             /** @description The consistency token of the state that this response was read from. */
             applied: string;
         };
+        /** @description The response of `Emails.GetContacts`. */
+        GetContactsResponse: {
+            /** @description An upper bound on the age of that state. Unset if unknown. */
+            age: string | null;
+            /** @description The consistency token of the state that this response was read from. */
+            applied: string;
+            /** @description The tenant's contacts. */
+            contacts: components["schemas"]["Contacts"] | null;
+        };
         /** @description The response of `DeadLetters.GetJob`. */
         GetDeadLetterJobResponse: {
             /** @description An upper bound on the age of that state. Unset if unknown. */
@@ -3065,10 +3191,18 @@ export interface components {
             failing_since: string | null;
             /** @description The number of failed attempts since the last success. */
             failures: number;
+            /** @description The cause of the last failed attempt. Unset if `failures` is 0. */
+            last_cause: components["schemas"]["Cause"] | null;
             /** @description When a delivery last succeeded. Unset if none has succeeded since the cluster began to track this. */
             last_delivered: string | null;
+            /** @description The status code of the last failed attempt. 0 if it had none, or if `failures` is 0. */
+            last_status: number;
+            /** @description An ordering key whose events have waited for an earlier event for 5 minutes. Empty if there is none. */
+            ordering_key: string;
             /** @description How long the oldest due delivery has been waiting. Unset if none is due, or if the destination is paused or disabled. */
             overdue: string | null;
+            /** @description The main reason why the destination is not healthy. */
+            reason: components["schemas"]["HealthReason"] | null;
             /** @description The number of successful deliveries in the last 15 minutes. */
             recent_delivered: number;
             /** @description The number of failed attempts in the last 15 minutes. */
@@ -3079,10 +3213,26 @@ export interface components {
             why: string;
         };
         /**
+         * @description Why a destination is not healthy.
+         *
+         *     - `disabled`: The destination is disabled.
+         *     - `failures`: The latest attempts all failed.
+         *     - `auth_or_missing`: The credential was rejected, or the target was not found.
+         *     - `rate`: Too many attempts failed in the last 15 minutes.
+         *     - `expired`: The latest deliveries expired.
+         *     - `blocked`: Events are waiting behind a dead letter with the same ordering key.
+         *     - `ordering`: An event has waited for 5 minutes behind an earlier event with the same ordering key.
+         *     - `overdue`: An attempt is 5 minutes overdue.
+         *     - `retrying`: A delivery is still being retried after 5 minutes.
+         *     - `paused`: The destination is paused, and a delivery has waited for an hour.
+         * @enum {string}
+         */
+        HealthReason: "disabled" | "failures" | "auth_or_missing" | "rate" | "expired" | "blocked" | "ordering" | "overdue" | "retrying" | "paused";
+        /**
          * @description A summary of a destination's health.
          *
          *     - `healthy`: Deliveries are succeeding.
-         *     - `degraded`: Some deliveries are failing or late. At least one of these conditions is true: - There were 3 consecutive failures. - There were at least 20 attempts in the last 15 minutes, and more than 5% of them failed. - A delivery is 5 minutes overdue. - Events are waiting behind a dead letter with the same ordering key.
+         *     - `degraded`: Some deliveries are failing or late. At least one of these conditions is true: - There were 3 consecutive failures. - The last attempt failed, and no delivery has succeeded in the last 15 minutes. - The latest deliveries expired. - There were at least 20 attempts in the last 15 minutes, and more than 5% of them failed. - A delivery has waited for 5 minutes, or for an hour if the destination is paused. - Events are waiting behind a dead letter with the same ordering key.
          *     - `failing`: Most or all deliveries are failing. At least one of these conditions is true: - There were 10 consecutive failures. - There were at least 20 attempts in the last 15 minutes, and more than half of them failed. - The receiver rejected the credential. - The target, such as a URL, table or queue, was not found. - The destination is disabled.
          * @enum {string}
          */
@@ -3262,6 +3412,8 @@ export interface components {
             next_page_token: string;
             /** @description How far the search has reached, as the start time of an attempt. Unset if the search is complete. */
             searched_to: string | null;
+            /** @description Always true. Nodes of versions before 0.3.0 leave it false, and ignore `payloads`. */
+            supports_payloads: boolean;
         };
         /** @description The response of `Changes.List`. */
         ListChangesResponse: {
@@ -3337,6 +3489,17 @@ export interface components {
             applied: string;
             /** @description The destinations. If the request names a tenant, they are sorted by ID. Otherwise, the order is unspecified. */
             destinations: components["schemas"]["Destination"][];
+            /** @description Pass this as `page_token` to get the next page. Empty on the last page. */
+            next_page_token: string;
+        };
+        /** @description The response of `Emails.List`. */
+        ListEmailsResponse: {
+            /** @description An upper bound on the age of that state. Unset if unknown. */
+            age: string | null;
+            /** @description The consistency token of the state that this response was read from. */
+            applied: string;
+            /** @description The emails, newest first. */
+            emails: components["schemas"]["Email"][];
             /** @description Pass this as `page_token` to get the next page. Empty on the last page. */
             next_page_token: string;
         };
@@ -3491,6 +3654,8 @@ export interface components {
             lag: string | null;
             /** @description The member's connections to the other members, sorted by ID. A connection is listed once its state is known. */
             links: components["schemas"]["PeerLink"][];
+            /** @description The disk space, in bytes, that the member lacks for a snapshot that it needs. It cannot catch up until this is 0. */
+            snapshot_missing_bytes: number;
             /** @description How long a sync of the member's Raft log takes. */
             sync_delay: string | null;
             /** @description The fault because of which the member has given up its shards and the leadership. It stays set for up to five minutes after the fault has ended. The member still votes. */
@@ -3547,7 +3712,7 @@ export interface components {
         NextStep: components["schemas"]["NextStep_With_waiting"] | components["schemas"]["NextStep_With_attempt"] | components["schemas"]["NextStep_With_held"] | components["schemas"]["NextStep_With_delivered"] | components["schemas"]["NextStep_With_dead"] | components["schemas"]["NextStep_With_expired"] | components["schemas"]["NextStep_With_discarded"] | components["schemas"]["NextStep_With_cancelled"] | null;
         /** @description The next attempt. */
         NextStep_Attempt: {
-            /** @description When the attempt is due. If this is in the past, the attempt is queued and starts as soon as possible. */
+            /** @description When the attempt is due. If this is in the past, the attempt is in progress or waits for `waits_for`. */
             due: string | null;
             /** @description Why the responding node cannot decrypt the destination's credential. Empty if it can. The node that delivers to the destination normally has the same encryption keys. If this field is set, the attempt will therefore not start even when it is due. */
             locked: string;
@@ -3555,6 +3720,10 @@ export interface components {
             retries_max: number;
             /** @description The number of the retry, or 0 for the first attempt of a run. */
             retry: number;
+            /** @description What the attempt waits for besides its due time. This is estimated from the recorded attempts. */
+            waits_for: components["schemas"]["WaitReason"] | null;
+            /** @description When that wait is expected to end. Other deliveries may then go first. Unset if the time is unknown. */
+            waits_until: string | null;
         };
         /** @description The delivery was cancelled because its destination was deleted, its transform cancelled it, or a replay with `refilter` excluded the event. */
         NextStep_Cancelled: {
@@ -3614,6 +3783,8 @@ export interface components {
         NextStep_Waiting: {
             /** @description The ID of the earliest event that the delivery is waiting for. */
             event: string;
+            /** @description When that event's next attempt is due. Unset unless one is scheduled for a future time. */
+            until: string | null;
         };
         /** @description An attempt is scheduled. */
         NextStep_With_attempt: {
@@ -4081,6 +4252,8 @@ export interface components {
             discarded: number;
             /** @description Dead letters that expired. */
             expired: number;
+            /** @description Deliveries that the replay would skip because their events are private. To replay such an event, supply its key. */
+            private_skipped: number;
             /** @description Deliveries that are due or are waiting for a retry. A replay skips them. */
             scheduled: number;
             /** @description The start of the interval. It ends at the start of the next one, or at the response's `until`. */
@@ -4289,7 +4462,7 @@ export interface components {
          *     - `tenant`: Full access to one tenant's destinations, routes, events and deliveries.
          *     - `publisher`: Can only publish events, for one tenant or for all.
          *     - `reader`: Read-only access to one tenant or to all.
-         *     - `backend`: A role for your product's backend. It can publish events, create tenants and create portal links, for all tenants. The key itself cannot read, change or delete anything, but the portal links that it creates can. Requires cluster data format 3.
+         *     - `backend`: A role for your product's backend. It can publish events, create tenants, set their contacts and create portal links, for all tenants. The key itself cannot read, change or delete anything else, but the portal links that it creates can. Requires cluster data format 3.
          *     - `metrics`: Can only read the nodes' metrics at `/metrics`. Requires cluster data format 3.
          *     - `backup`: Can only take backups. A backup contains the data of all tenants. Requires cluster data format 3.
          * @enum {string}
@@ -4422,6 +4595,23 @@ export interface components {
             payload?: string | {
                 base64: string;
             };
+        };
+        /** @description The request of `Emails.SetContacts`. */
+        SetContactsRequest: {
+            /** @description Up to 5 different addresses such as `ops@example.com`, each of up to 254 ASCII characters and without a display name. An empty list removes all contacts. */
+            addresses?: string[];
+            /**
+             * @description An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
+             * @example order-17
+             */
+            request_id?: string;
+        };
+        /** @description The response of `Emails.SetContacts`. */
+        SetContactsResponse: {
+            /** @description The contacts that this request set. */
+            contacts: components["schemas"]["Contacts"] | null;
+            /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
+            token: string;
         };
         /** @description The request of `Issuer.Set`. */
         SetIssuerRequest: {
@@ -4961,6 +5151,18 @@ export interface components {
             /** @description The log index at which the states are compared. */
             index: number;
         };
+        /**
+         * @description What an attempt waits for besides its due time.
+         *
+         *     - `circuit_breaker`: The destination is failing, and receives only single events as probes.
+         *     - `throttling`: The destination is slowed down, because it responded with 429 or a similar error.
+         *     - `rate_limit`: The destination's rate limit.
+         *     - `batch`: The batch is not full yet.
+         *     - `concurrency`: Earlier deliveries use up the destination's concurrency.
+         *     - `recovery`: A recovery has yet to replay earlier events with the same ordering key.
+         * @enum {string}
+         */
+        WaitReason: "circuit_breaker" | "throttling" | "rate_limit" | "batch" | "concurrency" | "recovery";
     };
     responses: never;
     parameters: never;
@@ -5693,6 +5895,48 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ListDestinationsResponse"];
+                };
+            };
+            /** @description An error */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    Emails_List: {
+        parameters: {
+            query?: {
+                /** @description Returns only this tenant's emails. Defaults to all tenants. */
+                tenant?: string;
+                /** @description Returns only emails in this state. Defaults to all states. */
+                state?: components["schemas"]["EmailState"];
+                /** @description The maximum number of emails to return, up to 1,000. Defaults to 50. */
+                page_size?: number;
+                /** @description The `next_page_token` of the previous response. Omit it for the first page. */
+                page_token?: string;
+                /** @description The read consistency. Defaults to `local`. */
+                consistency?: "local" | "linearizable";
+                /** @description A consistency token from an earlier write or read. The response reflects that state or a later one. The node waits up to 4 seconds to catch up. */
+                "consistency.at_least"?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ListEmailsResponse"];
                 };
             };
             /** @description An error */
@@ -6692,6 +6936,8 @@ export interface operations {
                 consistency?: "local" | "linearizable";
                 /** @description A consistency token from an earlier write or read. The response reflects that state or a later one. The node waits up to 4 seconds to catch up. */
                 "consistency.at_least"?: string;
+                /** @description If true, each attempt that sent the result of a transform includes `sent_payload` and `sent_request`, unless the event's payload has been deleted. Those of private events stay encrypted. */
+                payloads?: boolean;
             };
             header?: never;
             path: {
@@ -6708,6 +6954,80 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ListAttemptsResponse"];
+                };
+            };
+            /** @description An error */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    Emails_GetContacts: {
+        parameters: {
+            query?: {
+                /** @description The read consistency. Defaults to `local`. */
+                consistency?: "local" | "linearizable";
+                /** @description A consistency token from an earlier write or read. The response reflects that state or a later one. The node waits up to 4 seconds to catch up. */
+                "consistency.at_least"?: string;
+            };
+            header?: never;
+            path: {
+                tenant: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["GetContactsResponse"];
+                };
+            };
+            /** @description An error */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    Emails_SetContacts: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes the request safe to retry. Send the same key with each retry. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                tenant: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["SetContactsRequest"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SetContactsResponse"];
                 };
             };
             /** @description An error */

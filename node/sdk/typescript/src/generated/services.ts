@@ -349,7 +349,7 @@ export class Services {
       /**
        * Sends a test event to a destination
        *
-       * The result shows the request that was sent, the receiver's response, and the outcome that a real attempt would have. The node that you call sends the event with the destination's credential, even if the destination is paused or disabled. A test is not a delivery, so it is not recorded, counted or retried.
+       * The result shows the request that was sent, the receiver's response, and the outcome that a real attempt would have. The node that you call sends the event with the destination's credential, even if the destination is paused or disabled. A test is not a delivery, so it is not recorded, counted or retried. If it succeeds, earlier failures no longer affect the destination's health, unless a script caused them.
        */
       test: (request: Input<"Destinations_Test">, options?: CallOptions): Promise<Output<"Destinations_Test">> =>
         transport.call({"method":"POST","paths":["/v1/tenants/{tenant}/destinations/{destination}:test"],"body":"fields"}, request, options),
@@ -367,6 +367,31 @@ export class Services {
        */
       testDraft: (request: Input<"Destinations_TestDraft">, options?: CallOptions): Promise<Output<"Destinations_TestDraft">> =>
         transport.call({"method":"POST","paths":["/v1/tenants/{tenant}/destinations:test"],"body":"fields"}, request, options),
+    };
+  }
+
+  get emails() {
+    const transport = this.#transport;
+    return {
+      /**
+       * Lists the emails of the last 7 days, newest first
+       *
+       * If you set `state`, a page can be short or empty even if more emails follow.
+       */
+      list: (request: Input<"Emails_List"> = {}, options?: CallOptions): List<Output<"Emails_List">, Output<"Emails_List">["emails"][number]> =>
+        list(pages<Output<"Emails_List">>(transport, {"method":"GET","paths":["/v1/emails"],"consistency":true}, request, options), (page) => page.emails),
+      /**
+       * Returns a tenant's contacts
+       */
+      getContacts: (request: Input<"Emails_GetContacts">, options?: CallOptions): Promise<Output<"Emails_GetContacts">> =>
+        transport.call({"method":"GET","paths":["/v1/tenants/{tenant}/contacts"],"consistency":true}, request, options),
+      /**
+       * Replaces a tenant's contacts
+       *
+       * They get emails only if the nodes have an SMTP server (`email.server`). Requires data format 4.
+       */
+      setContacts: (request: Input<"Emails_SetContacts">, options?: CallOptions): Promise<Output<"Emails_SetContacts">> =>
+        transport.call({"method":"POST","paths":["/v1/tenants/{tenant}/contacts:set"],"body":"fields","requestId":true}, request, options),
     };
   }
 
