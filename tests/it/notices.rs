@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use harness::api_client::event;
+use harness::cluster::ClusterOptions;
 use harness::eventually::eventually;
 use harness::response_script::ResponseScript;
 use serde_json::Value;
 
+use crate::retention::set_clocks_seconds_ahead;
+use crate::terminal::{CliTerminal, assert_contains};
 use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -68,4 +71,71 @@ async fn health_notices_are_sent_once_across_failover() {
         },
     )
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn notices_follow_outage_from_test_event_to_recovery() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1).with_fake_clocks()).await;
+    let hook = env
+        .create_webhook("acme", "hook", ResponseScript::always(401))
+        .await;
+    let desk = env
+        .create_webhook("acme", "desk", ResponseScript::default())
+        .await;
+    env.api()
+        .create_route("acme", "pushrail.**", "desk")
+        .await
+        .unwrap();
+    let terminal = CliTerminal::new(&mut env);
+    let health = || terminal.run_json("pushrail destinations get hook")["health"].clone();
+    let count = |name: &str| {
+        let list = format!("pushrail events list --type pushrail.destination.{name} --since 30d -o name");
+        terminal.run_ok(&list).lines().count()
+    };
+
+    terminal.publish("{}");
+    assert_eq!(
+        notice_with(&env, &desk.path, "why").await["why"],
+        "credential rejected (401)"
+    );
+    assert_eq!(health()["last_status"], 401);
+
+    env.receiver.set_script(&hook.path, ResponseScript::default());
+    terminal.run_ok("pushrail destinations test hook");
+    terminal
+        .wait_for_output("pushrail events list -o json", "pushrail.destination.recovered")
+        .await;
+    assert_eq!(health()["status"], "healthy");
+
+    // A relapse is held back at first. After the restart, only the stored state shows that it is still unreported.
+    env.receiver.set_script(&hook.path, ResponseScript::always(404));
+    terminal.publish("{}");
+    terminal
+        .wait_for_output("pushrail destinations get hook -o json", "target not found (404)")
+        .await;
+    set_clocks_seconds_ahead(&mut env, 12 * 86_400).await;
+    let warning = notice_with(&env, &desk.path, "deadline").await;
+    assert_eq!(warning["dead_letters"], 2);
+    assert_contains(warning["hint"].as_str().unwrap(), "deliveries replay --failed");
+    assert_eq!((count("failing"), count("recovered")), (2, 1));
+
+    env.receiver.set_script(&hook.path, ResponseScript::default());
+    terminal.run_ok("pushrail deliveries recover --destination hook");
+    let finished = notice_with(&env, &desk.path, "job").await;
+    assert_eq!(finished["kind"], "webhook");
+    assert_eq!(finished["count"], 2);
+}
+
+/// Waits until a notice whose payload has `field` arrives at `path`.
+async fn notice_with(env: &TestEnv, path: &str, field: &str) -> Value {
+    eventually(field, WAIT_TIMEOUT, || async {
+        let requests = env.receiver.requests_to(path);
+        let mut notices = requests
+            .iter()
+            .map(|request| serde_json::from_slice::<Value>(&request.body).unwrap());
+        notices
+            .find(|notice| !notice[field].is_null())
+            .ok_or(format!("{} other notices", requests.len()))
+    })
+    .await
 }

@@ -2,11 +2,13 @@
 //! leader, and notices go only to routes that subscribe to them. A new leader rechecks the recent past, but publishes
 //! no duplicates, because each notice's idempotency key is derived from the occurrence that it reports.
 
+mod alerts;
+mod event;
+
 use std::collections::HashSet;
 use std::time::Duration;
 
 use futures::future::join_all;
-use pushrail_api::v1;
 use pushrail_machine::command::{Command, RecordCertificateWarning};
 use pushrail_machine::query::notices::{
     Notice, NoticeCandidates, NoticeDetails, certificate_expiry_notices, find,
@@ -17,11 +19,11 @@ use pushrail_model::hint::Hint;
 use pushrail_model::ids::TenantId;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_raft::supervisor::propagate_panic;
-use serde_json::{Value, json};
 use tokio::time::Instant;
 use tracing::{debug, warn};
 
-use crate::convert;
+use crate::notices::alerts::AlertProgress;
+use crate::notices::event::{idempotency_key, notice_to_event};
 use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
 use crate::operations::publish::PUBLISH_TIMEOUT;
@@ -49,11 +51,12 @@ struct NoticeProgress {
     /// leader, and after hints were missed.
     has_all_candidates: bool,
     published: HashSet<(TenantId, String)>,
+    alerts: AlertProgress,
 }
 
 /// Publishes notices while this node is the leader, until the future is dropped. Returns only on a fatal error, with
 /// the reason. If `operator` names a tenant, that tenant also receives the notices of all other tenants.
-pub(crate) async fn run(operations: ApiOperations, operator: Option<TenantId>) -> String {
+pub(crate) async fn run(operations: ApiOperations, operator: Option<TenantId>, sends_email: bool) -> String {
     let mut progress: Option<NoticeProgress> = None;
     let mut changes = operations.replica().subscribe_change_hints();
     loop {
@@ -74,18 +77,25 @@ pub(crate) async fn run(operations: ApiOperations, operator: Option<TenantId>) -
             candidates: NoticeCandidates::default(),
             has_all_candidates: false,
             published: HashSet::new(),
+            alerts: AlertProgress::default(),
         });
         current.has_all_candidates &= hints.is_some();
         for hint in hints.unwrap_or_default() {
-            if let Hint::Health {
-                destination: destination_ref,
-                at,
-            } = hint
-            {
-                current.candidates.add(destination_ref, at);
+            match hint {
+                Hint::Health { destination, at } => {
+                    current.candidates.add(destination, at);
+                    current.alerts.add(destination);
+                }
+                Hint::Destination { queue } => current.alerts.add(queue.destination_ref()),
+                Hint::Due { .. } | Hint::Shard(_) => {}
             }
         }
-        match publish_new_notices(&operations, operator.as_ref(), &mut current, now).await {
+        let alerted = current
+            .alerts
+            .check(&operations, operator.as_ref(), sends_email, now)
+            .await;
+        let published = publish_new_notices(&operations, operator.as_ref(), &mut current, now).await;
+        match alerted.and(published) {
             Ok(()) => {}
             Err(NoticeCheckError::Rejected) => debug!("notices were not accepted by the Raft log; retrying"),
             Err(NoticeCheckError::Store(error)) => return error_chain(&error),
@@ -127,14 +137,27 @@ async fn publish_new_notices(
     let found: Result<(Vec<Notice>, NoticeCandidates, Timestamp), StoreError> =
         propagate_panic(found.await).ok_or(NoticeCheckError::Rejected)?;
     let (notices, mut candidates, clock) = found.map_err(NoticeCheckError::Store)?;
+    publish(operations, operator, &mut progress.published, &notices).await?;
+    candidates.remove_checked(minutes_until);
+    (progress.since, progress.candidates, progress.has_all_candidates) = (clock, candidates, true);
+    record_certificate_warnings(operations, &notices).await
+}
+
+/// Publishes notices to the tenants that subscribe to them, except for those in `published`.
+async fn publish(
+    operations: &ApiOperations,
+    operator: Option<&TenantId>,
+    published: &mut HashSet<(TenantId, String)>,
+    notices: &[Notice],
+) -> Result<(), NoticeCheckError> {
     let mut events = Vec::new();
-    for notice in &notices {
+    for notice in notices {
         let key = idempotency_key(notice);
         for tenant in
             std::iter::once(&notice.tenant).chain(operator.filter(|tenant| **tenant != notice.tenant))
         {
-            let published = progress.published.contains(&(tenant.clone(), key.clone()));
-            if !published
+            let is_published = published.contains(&(tenant.clone(), key.clone()));
+            if !is_published
                 && operations
                     .subscribes_to_notices(tenant)
                     .map_err(NoticeCheckError::Store)?
@@ -162,16 +185,14 @@ async fn publish_new_notices(
                 Err(_) => return Err(NoticeCheckError::Rejected),
             }
             if let Ok(tenant) = event.tenant.parse() {
-                progress.published.insert((tenant, event.idempotency_key.clone()));
+                published.insert((tenant, event.idempotency_key.clone()));
             }
         }
     }
-    if progress.published.len() > PUBLISHED_KEYS_MAX {
-        progress.published.clear();
+    if published.len() > PUBLISHED_KEYS_MAX {
+        published.clear();
     }
-    candidates.remove_checked(minutes_until);
-    (progress.since, progress.candidates, progress.has_all_candidates) = (clock, candidates, true);
-    record_certificate_warnings(operations, &notices).await
+    Ok(())
 }
 
 /// Records that the warnings about client certificates among these notices need not be published again.
@@ -182,8 +203,7 @@ async fn record_certificate_warnings(
     operations: &ApiOperations,
     notices: &[Notice],
 ) -> Result<(), NoticeCheckError> {
-    let deadline = Instant::now() + PUBLISH_TIMEOUT;
-    let proposals = notices.iter().filter_map(|notice| {
+    let commands = notices.iter().filter_map(|notice| {
         let NoticeDetails::CertificateExpiring {
             destination_ref,
             expires,
@@ -198,156 +218,20 @@ async fn record_certificate_warnings(
             destination,
             expires,
         };
-        Some(operations.propose(Command::RecordCertificateWarning(warning), deadline))
+        Some(Command::RecordCertificateWarning(warning))
     });
+    propose_all(operations, commands.collect()).await
+}
+
+async fn propose_all(operations: &ApiOperations, commands: Vec<Command>) -> Result<(), NoticeCheckError> {
+    let deadline = Instant::now() + PUBLISH_TIMEOUT;
+    let proposals = commands
+        .into_iter()
+        .map(|command| operations.propose(command, deadline));
     let results = join_all(proposals.collect::<Vec<_>>()).await;
     results
         .iter()
         .all(Result::is_ok)
         .then_some(())
         .ok_or(NoticeCheckError::Rejected)
-}
-
-/// Returns a notice's idempotency key. The key is unique across tenants, because the operator's tenant receives the
-/// notices of all tenants.
-fn idempotency_key(notice: &Notice) -> String {
-    let Notice {
-        tenant,
-        destination,
-        at,
-        details: happened,
-        ..
-    } = notice;
-    match happened {
-        NoticeDetails::Failing { .. } => format!("pushrail/failing/{tenant}/{destination}/{}", at.0),
-        NoticeDetails::Recovered => format!("pushrail/recovered/{tenant}/{destination}/{}", at.0),
-        // The numbers distinguish the destination from a deleted one that had the same id.
-        NoticeDetails::CertificateExpiring {
-            destination_ref: (_, owner, number),
-            expires,
-        } => {
-            format!(
-                "pushrail/certificate/{tenant}/{}/{}/{}",
-                owner.0, number.0, expires.0
-            )
-        }
-        NoticeDetails::DeadLetters { cause, .. } => {
-            format!("pushrail/dead/{tenant}/{destination}/{cause:?}/{}", at.0)
-        }
-        NoticeDetails::Disabled { change } | NoticeDetails::Replayed { change, .. } => {
-            format!("pushrail/{change}")
-        }
-    }
-}
-
-fn notice_to_event(tenant: &TenantId, key: &str, notice: &Notice) -> v1::NewEvent {
-    let (event_type, extra_fields) = match &notice.details {
-        NoticeDetails::Failing { failures, last } => {
-            let reason = last.map(convert::health::describe_failure).unwrap_or_default();
-            (
-                "pushrail.destination.failing",
-                json!({ "failures": failures, "why": reason }),
-            )
-        }
-        NoticeDetails::Recovered => ("pushrail.destination.recovered", json!({})),
-        NoticeDetails::Disabled { .. } => ("pushrail.destination.disabled", json!({})),
-        NoticeDetails::CertificateExpiring { expires, .. } => {
-            let expires = convert::rfc3339(*expires);
-            (
-                "pushrail.destination.certificate_expiring",
-                json!({ "expires": expires }),
-            )
-        }
-        NoticeDetails::DeadLetters { cause, count } => {
-            let cause = convert::cause(*cause).as_str_name().trim_start_matches("CAUSE_");
-            let extra_fields = json!({ "cause": cause.to_lowercase(), "count": count });
-            ("pushrail.dead_letter.created", extra_fields)
-        }
-        NoticeDetails::Replayed { job, count, .. } => {
-            let job = job.map(|job| job.to_string());
-            ("pushrail.replay.finished", json!({ "job": job, "count": count }))
-        }
-    };
-    let mut payload = json!({
-        "tenant": notice.tenant.as_str(),
-        "destination": notice.destination,
-        "kind": notice.kind,
-    });
-    if let (Value::Object(payload), Value::Object(extra_fields)) = (&mut payload, extra_fields) {
-        payload.extend(extra_fields);
-    }
-    v1::NewEvent {
-        tenant: tenant.to_string(),
-        event_type: event_type.to_owned(),
-        payload: payload.to_string().into(),
-        idempotency_key: hash_if_too_long(key),
-        attributes: [
-            ("tenant".to_owned(), notice.tenant.to_string()),
-            ("destination".to_owned(), notice.destination.clone()),
-        ]
-        .into_iter()
-        .filter(|(_, text)| !text.is_empty())
-        .collect(),
-        time: convert::moment(notice.at),
-        ..v1::NewEvent::default()
-    }
-}
-
-/// Replaces a notice's idempotency key with its hash if the key exceeds the length limit, which long ids can cause.
-fn hash_if_too_long(key: &str) -> String {
-    if key.len() <= pushrail_model::limits::IDEMPOTENCY_KEY_BYTES_MAX {
-        key.to_owned()
-    } else {
-        format!("pushrail/{:032x}", xxhash_rust::xxh3::xxh3_128(key.as_bytes()))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use pushrail_model::outcome::Cause;
-
-    use super::*;
-
-    fn notice(destination: &str, happened: NoticeDetails) -> Notice {
-        Notice {
-            tenant: "acme".parse().unwrap(),
-            destination: destination.to_owned(),
-            kind: "webhook".to_owned(),
-            at: Timestamp(1_000_000),
-            details: happened,
-        }
-    }
-
-    #[test]
-    fn notice_names_event_and_destination() {
-        let dead = NoticeDetails::DeadLetters {
-            cause: Cause::TooLarge,
-            count: 7,
-        };
-        let notice = notice("hook", dead);
-        let event = notice_to_event(&"ops".parse().unwrap(), &idempotency_key(&notice), &notice);
-
-        assert_eq!(
-            (event.tenant.as_str(), event.event_type.as_str()),
-            ("ops", "pushrail.dead_letter.created")
-        );
-        let payload: Value = serde_json::from_slice(&event.payload).unwrap();
-        let expected = json!({
-            "tenant": "acme", "destination": "hook", "kind": "webhook", "cause": "too_large", "count": 7,
-        });
-        assert_eq!(payload, expected);
-    }
-
-    #[test]
-    fn long_ids_fit_idempotency_key_limit() {
-        let long = "d".repeat(128);
-        let notice = notice(&long, NoticeDetails::Recovered);
-        let mut other = notice.clone();
-        other.tenant = "t".repeat(128).parse().unwrap();
-
-        let keys = [&notice, &other]
-            .map(|notice| notice_to_event(&notice.tenant, &idempotency_key(notice), notice).idempotency_key);
-        assert!(keys.iter().all(|key| key.len() <= 256), "{keys:?}");
-        assert_ne!(keys[0], keys[1]);
-    }
 }

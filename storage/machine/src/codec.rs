@@ -1,6 +1,7 @@
 //! Encodes and decodes log entries, batches, responses and table rows. Everything is protobuf, except for an entry's
 //! small fixed header.
 
+mod alert;
 mod attempt;
 mod change;
 mod delivery;

@@ -68,6 +68,8 @@ pub struct LatestAttempts {
     pub recovered: Option<Timestamp>,
     /// The time of the last failed attempt that preceded the last success.
     pub failed_earlier: Option<Timestamp>,
+    /// When a test event or a corrected script last cleared the failures.
+    pub cleared: Option<Timestamp>,
 }
 
 impl LatestAttempts {
@@ -77,8 +79,16 @@ impl LatestAttempts {
             delivered: Some(now),
             recovered: self.failing.map(|_| now).or(self.recovered),
             failed_earlier: self.last_failed_at(),
+            cleared: self.cleared,
             ..Self::default()
         };
+    }
+
+    /// Ends the consecutive failures as a success does, although nothing was delivered.
+    pub fn clear(&mut self, now: Timestamp) {
+        let delivered = self.delivered;
+        self.record_success(now);
+        (self.delivered, self.cleared) = (delivered, Some(now));
     }
 
     /// Records a failed attempt.
@@ -97,6 +107,7 @@ impl LatestAttempts {
             return Self {
                 recovered: later.recovered.or(recovered),
                 failed_earlier: later.failed_earlier.or(self.last_failed_at()),
+                cleared: self.cleared,
                 ..later
             };
         }
@@ -114,6 +125,16 @@ impl LatestAttempts {
     /// Returns when an attempt last failed, even if a delivery has succeeded since.
     pub fn last_failed_at(&self) -> Option<Timestamp> {
         self.last_failure.map(|last| last.at).or(self.failed_earlier)
+    }
+
+    /// Returns when a delivery last succeeded or the failures were last cleared, or zero if neither has happened.
+    pub fn last_worked_at(&self) -> Timestamp {
+        self.delivered.max(self.cleared).unwrap_or_default()
+    }
+
+    /// Whether the last attempt failed in a filter or the transform.
+    pub fn is_script_failure(&self) -> bool {
+        self.last_failure.is_some_and(|last| last.cause == Cause::Script)
     }
 
     /// Whether the last failure affects all events: the credential was rejected, or the target does not exist.
@@ -141,13 +162,16 @@ const RATE_ATTEMPTS_MIN: u64 = 20;
 const DEGRADED_PER_MILLE: u64 = 950;
 /// A destination is failing below this number of successes per thousand attempts.
 const FAILING_PER_MILLE: u64 = 500;
-/// An active destination is reported as degraded once a delivery has been overdue for this long.
-const OVERDUE: Span = Span::from_secs(5 * 60);
+/// An active destination is reported as degraded once a delivery has waited for this long.
+pub const WAIT_MAX: Span = Span::from_secs(5 * 60);
+/// The same limit for a paused destination. It is longer, so that a pause for maintenance is not reported.
+const PAUSED_WAIT_MAX: Span = Span::HOUR;
 
 /// The health status of a destination.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Health {
     /// Deliveries succeed.
+    #[default]
     Healthy,
     /// Some attempts fail, or deliveries are late.
     Degraded,
@@ -168,21 +192,39 @@ pub enum Reason {
     AuthOrMissing,
     /// Too many attempts failed in the last 15 minutes.
     Rate,
+    /// The latest deliveries expired.
+    Expired,
     /// Events are blocked by a dead letter that has the same ordering key.
     Blocked,
-    /// The oldest due delivery has been waiting for this long.
-    Overdue(Span),
+    /// An event has waited too long for an earlier event with the same ordering key.
+    Ordering,
+    /// An attempt has been due for too long.
+    Overdue,
+    /// A delivery has been retried for too long.
+    Retrying,
+    /// A delivery has waited too long at a paused destination.
+    Paused,
 }
 
 /// The inputs from which a destination's health is computed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HealthInputs {
+    /// The time for which health is computed.
+    pub now: Timestamp,
     /// The summary of the latest attempts.
     pub latest: LatestAttempts,
     /// The counters of the last 15 minutes.
     pub recent: AttemptCounters,
     /// How long the oldest due delivery has been waiting. Zero while the destination is paused or disabled.
     pub overdue: Span,
+    /// The longest time that a scheduled delivery has waited since it was first due.
+    pub waited: Span,
+    /// An ordering key whose events have waited for an earlier event for [`WAIT_MAX`], at an active destination.
+    pub stalled_key: Option<String>,
+    /// Whether the last delivery that ended had run out of time.
+    pub expired: bool,
+    /// Whether the destination is paused.
+    pub paused: bool,
     /// Whether the destination is disabled.
     pub disabled: bool,
     /// Whether events are blocked by a dead letter that has the same ordering key.
@@ -194,10 +236,18 @@ impl HealthInputs {
     pub fn evaluate(&self) -> (Health, Reason) {
         let failures = self.latest.failures;
         let attempts = self.recent.delivered.saturating_add(self.recent.failed);
+        let is_cleared = self
+            .latest
+            .cleared
+            .is_some_and(|at| Some(at) >= self.latest.last_failed_at());
+        let delivered_lately = self
+            .latest
+            .delivered
+            .is_some_and(|at| self.now.since(at) < HEALTH_WINDOW);
         let rate = self
             .recent
             .success_per_mille()
-            .filter(|_| attempts >= RATE_ATTEMPTS_MIN)
+            .filter(|_| attempts >= RATE_ATTEMPTS_MIN && !is_cleared)
             .unwrap_or(1000);
         // If a destination has recovered and has not failed since, a low success rate makes it only degraded, not
         // failing.
@@ -210,14 +260,22 @@ impl HealthInputs {
             (Health::Failing, Reason::Failures)
         } else if rate < FAILING_PER_MILLE && !recovering {
             (Health::Failing, Reason::Rate)
-        } else if failures >= DEGRADED_FAILURES {
+        } else if failures >= DEGRADED_FAILURES || (failures > 0 && !delivered_lately) {
             (Health::Degraded, Reason::Failures)
         } else if rate < DEGRADED_PER_MILLE {
             (Health::Degraded, Reason::Rate)
+        } else if self.expired {
+            (Health::Degraded, Reason::Expired)
         } else if self.blocked {
             (Health::Degraded, Reason::Blocked)
-        } else if self.overdue >= OVERDUE {
-            (Health::Degraded, Reason::Overdue(self.overdue))
+        } else if self.overdue >= WAIT_MAX {
+            (Health::Degraded, Reason::Overdue)
+        } else if self.stalled_key.is_some() {
+            (Health::Degraded, Reason::Ordering)
+        } else if !self.paused && self.waited >= WAIT_MAX {
+            (Health::Degraded, Reason::Retrying)
+        } else if self.waited >= PAUSED_WAIT_MAX {
+            (Health::Degraded, Reason::Paused)
         } else {
             (Health::Healthy, Reason::Fine)
         }
@@ -256,9 +314,11 @@ mod tests {
     #[test]
     fn consecutive_failures_degrade_health() {
         let evaluate = |times| {
-            inputs(after_failures(Cause::Server, times), 0, times)
-                .evaluate()
-                .0
+            let latest = LatestAttempts {
+                delivered: Some(Timestamp::ZERO),
+                ..after_failures(Cause::Server, times)
+            };
+            inputs(latest, 1, times).evaluate().0
         };
 
         assert_eq!(evaluate(2), Health::Healthy);
@@ -286,11 +346,11 @@ mod tests {
     #[test]
     fn overdue_delivery_degrades_health() {
         let late = HealthInputs {
-            overdue: OVERDUE,
+            overdue: WAIT_MAX,
             ..HealthInputs::default()
         };
 
-        assert_eq!(late.evaluate(), (Health::Degraded, Reason::Overdue(OVERDUE)));
+        assert_eq!(late.evaluate(), (Health::Degraded, Reason::Overdue));
     }
 
     #[test]

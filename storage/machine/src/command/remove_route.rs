@@ -10,6 +10,7 @@ use pushrail_model::tenant::Tenant;
 
 use crate::changes;
 use crate::codec::wire::message;
+use crate::command::clear_fault::clear_script_fault;
 use crate::context::ApplyContext;
 use crate::keys::{PreviousRouteKey, RouteKey};
 use crate::reject;
@@ -74,6 +75,9 @@ pub(super) fn handle(
         return Ok(reject::version_conflict(route.version));
     }
 
+    if !route.filter.is_empty() {
+        clear_script_fault(context, (partition, tenant.number, route.destination))?;
+    }
     remove(
         context,
         &mut tenant,

@@ -11,6 +11,7 @@ use pushrail_model::shard::Partition;
 
 use crate::changes;
 use crate::codec::wire::message;
+use crate::command::clear_fault::clear_script_fault;
 use crate::context::ApplyContext;
 use crate::keys::{DeadLetterKey, DestinationKey, prefix};
 use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
@@ -102,6 +103,9 @@ pub(super) fn handle(
 
     if context.format >= FORMAT_V3 && destination.spec.settings != command.spec.settings {
         previous_settings::archive_current(context.txn, &destination_key, &destination);
+    }
+    if destination.spec.transform != command.spec.transform {
+        clear_script_fault(context, (partition, tenant.number, destination.number))?;
     }
     let before = changes::destination_snapshot(&destination);
     destination.spec = DestinationSpec {

@@ -12,6 +12,7 @@ use pushrail_model::shard::Partition;
 
 use crate::changes;
 use crate::codec::wire::message;
+use crate::command::clear_fault::clear_script_fault;
 use crate::context::ApplyContext;
 use crate::keys::{PreviousRouteKey, RouteKey};
 use crate::reject;
@@ -95,6 +96,13 @@ pub(super) fn handle(
         return Ok(reject::not_found("destination", &command.destination));
     };
 
+    let keeps_filtering = route.filter == command.filter
+        && route.patterns == command.patterns
+        && route.destination == destination.number
+        && !command.disabled;
+    if !route.filter.is_empty() && !keeps_filtering {
+        clear_script_fault(context, (partition, tenant.number, route.destination))?;
+    }
     let before = changes::route_snapshot(&route);
     let previous = PreviousRouteKey {
         partition,

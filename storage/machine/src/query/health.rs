@@ -1,17 +1,22 @@
 //! Reads the counters and other inputs from which a destination's health is computed. This reads only a few rows,
 //! regardless of the size of the destination's backlog.
 
+mod waiting;
+
 use std::collections::BTreeMap;
 
-use pushrail_model::delivery::NEVER;
 use pushrail_model::destination::{Destination, DestinationState};
+use pushrail_model::format::FORMAT_V2;
 use pushrail_model::health::{AttemptCounters, HEALTH_WINDOW, Health, HealthInputs, LatestAttempts};
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{DestinationNo, TenantNo};
+use pushrail_model::outcome::Cause;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
+use pushrail_model::verdict::DeathReason;
 
-use crate::keys::{DestinationCountsKey, DueKey, MinuteCountsKey, prefix};
+use crate::format;
+use crate::keys::{DeadLetterKey, DestinationCountsKey, MinuteCountsKey, prefix};
 use crate::query::counts::DestinationCounts;
 use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
@@ -29,8 +34,8 @@ pub fn read_inputs(
     destination: &Destination,
     now: Timestamp,
 ) -> Result<HealthInputs, StoreError> {
-    let inputs = read_all_inputs(read, &[(partition, tenant, destination)], now, |_| true)?;
-    Ok(inputs[0])
+    let mut inputs = read_all_inputs(read, &[(partition, tenant, destination)], now, |_| true)?;
+    Ok(inputs.remove(0))
 }
 
 /// Returns the health of each destination at `now`, in order. This is much faster than calling `inputs` for each.
@@ -39,12 +44,14 @@ pub fn evaluate_all(
     destinations: &[(Partition, TenantNo, &Destination)],
     now: Timestamp,
 ) -> Result<Vec<Health>, StoreError> {
-    // The per-minute counters affect a destination's health only if an attempt failed recently, so they are read only
-    // in that case. "Recently" is `HEALTH_WINDOW` plus one minute, because the counters cover whole minutes.
-    let since = now.minus(HEALTH_WINDOW.plus(MINUTE));
-    let failed_lately = |latest: &LatestAttempts| latest.last_failed_at().is_some_and(|at| at >= since);
-    let inputs = read_all_inputs(read, destinations, now, failed_lately)?;
+    let inputs = read_all_inputs(read, destinations, now, |latest| failed_lately(latest, now))?;
     Ok(inputs.iter().map(|inputs| inputs.evaluate().0).collect())
+}
+
+/// Whether the per-minute counters can affect a destination's health. They cover whole minutes, so a failure counts
+/// for up to one minute longer than `HEALTH_WINDOW`.
+pub(super) fn failed_lately(latest: &LatestAttempts, now: Timestamp) -> bool {
+    latest.last_failed_at() >= Some(now.minus(HEALTH_WINDOW.plus(MINUTE)))
 }
 
 /// Returns the inputs for the health of each destination. A destination's per-minute counters are read only if
@@ -73,25 +80,28 @@ fn read_all_inputs(
                 tenant: *tenant,
                 destination: destination.number,
             };
-            Ok(HealthInputs {
+            let mut inputs = HealthInputs {
+                now,
                 latest: counts.latest,
                 recent: recent.get(&counter_key).copied().unwrap_or_default(),
-                overdue: match destination.state {
-                    // Scan the queue only if it has scheduled deliveries. Scanning an empty queue would be slow,
-                    // because the scan would pass all the deletion markers (tombstones) of its former rows.
-                    DestinationState::Active if counts.scheduled > 0 => {
-                        queue_head_overdue_by(read, queue, now)?
-                    }
-                    DestinationState::Active
-                    | DestinationState::Paused
-                    | DestinationState::Disabled { .. }
-                    | DestinationState::Removed { .. } => Span::ZERO,
-                },
+                expired: counts.dead > 0 && has_last_delivery_expired(read, counter_key, &counts.latest)?,
+                paused: destination.state == DestinationState::Paused,
                 disabled: matches!(destination.state, DestinationState::Disabled { .. }),
-                blocked: destination.spec.hold_behind_dead
-                    && counts.dead > 0
-                    && has_blocked_delivery(read, queue)?,
-            })
+                ..HealthInputs::default()
+            };
+            // Scanning an empty queue would be slow, because the scan would pass all the deletion markers (tombstones)
+            // of its former rows.
+            if counts.scheduled > 0 && !inputs.disabled && !destination.is_removed() {
+                let waits = waiting::sample(read, queue, counts.scheduled, now)?;
+                inputs.waited = waits.longest;
+                inputs.blocked =
+                    destination.spec.hold_behind_dead && counts.dead > 0 && waits.behind.is_some();
+                if !inputs.paused {
+                    inputs.overdue = waits.overdue;
+                    inputs.stalled_key = waits.stalled_key(read, queue)?;
+                }
+            }
+            Ok(inputs)
         });
     inputs.collect()
 }
@@ -157,33 +167,26 @@ fn sort_ranges(ranges: impl Iterator<Item = KeyRange>) -> Vec<KeyRange> {
     ranges
 }
 
-/// Returns how long the first delivery in a queue has been due.
-fn queue_head_overdue_by(
+/// Whether a destination's newest dead letter ran out of time, and nothing has succeeded since. A delivery that expires
+/// unsent is not a failed attempt, so the counters do not show it.
+fn has_last_delivery_expired(
     read: &dyn StoreReader,
-    queue: QueueKey,
-    now: Timestamp,
-) -> Result<Span, StoreError> {
-    let mut first = None;
-    let queue_prefix = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);
-    tables::scan_keys(read, KeyRange::prefix(&queue_prefix), |key: DueKey| {
-        first = Some(key.due);
-        Ok(tables::continue_if(false))
-    })?;
-    Ok(first.map_or(Span::ZERO, |due| now.since(due)))
-}
-
-/// Whether any delivery in `queue` is waiting for an earlier delivery with the same ordering key. Such deliveries have
-/// the due time `NEVER`, so they sort last in the queue.
-fn has_blocked_delivery(read: &dyn StoreReader, queue: QueueKey) -> Result<bool, StoreError> {
-    let mut last = None;
-    let queue_prefix = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);
-    tables::scan_keys(
-        read,
-        KeyRange::prefix(&queue_prefix).descending(),
-        |key: DueKey| {
-            last = Some(key.due);
-            Ok(tables::continue_if(false))
-        },
-    )?;
-    Ok(last == Some(NEVER))
+    (partition, tenant, number): DestinationCounterKey,
+    latest: &LatestAttempts,
+) -> Result<bool, StoreError> {
+    let range = KeyRange {
+        start: prefix(&[
+            &partition,
+            &tenant,
+            &number,
+            &latest.last_worked_at().plus(Span(1)),
+        ]),
+        ..KeyRange::prefix(&prefix(&[&partition, &tenant, &number])).descending()
+    };
+    let newest = tables::read_rows::<DeadLetterKey>(read, range, 1)?.pop();
+    let has_expired = newest.is_some_and(|(_, letter)| {
+        letter.cause == Cause::Expired || letter.reason == DeathReason::WindowExhausted
+    });
+    // Data format 1 does not record when a delivery last succeeded.
+    Ok(has_expired && format::current(read)? >= FORMAT_V2)
 }

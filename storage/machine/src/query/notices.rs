@@ -4,19 +4,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
+use pushrail_model::alert::{Alert, AlertKind};
 use pushrail_model::change::{Action, Change, ObjectState};
+use pushrail_model::dead_letter::DeadLetter;
 use pushrail_model::destination::Destination;
-use pushrail_model::health::LastFailure;
+use pushrail_model::format::FORMAT_V4;
+use pushrail_model::health::Reason;
 use pushrail_model::hint::DestinationRef;
 use pushrail_model::ids::{ChangeId, JobId, TenantId};
 use pushrail_model::job::JobKind;
 use pushrail_model::limits;
 use pushrail_model::outcome::Cause;
+use pushrail_model::tenant::Tenant;
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::keys::{DeadLetterKey, prefix};
 use crate::query::stats::{self, StatsScope};
-use crate::query::{changes, config, counts};
+use crate::query::{changes, config, counts, data_format};
 use crate::store::{Direction, KeyRange, StoreError, StoreReader};
 use crate::tables::{self, certificate_warnings};
 
@@ -27,15 +31,8 @@ const MINUTE: Span = Span::from_secs(60);
 /// What happened to a destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NoticeDetails {
-    /// The destination started failing.
-    Failing {
-        /// The number of consecutive failures.
-        failures: u64,
-        /// The last failure.
-        last: Option<LastFailure>,
-    },
-    /// A delivery succeeded after the destination was failing.
-    Recovered,
+    /// The destination's health changed, or a deadline is near.
+    Alert(Alert),
     /// The destination was disabled.
     Disabled {
         /// The change log entry that records that the destination was disabled.
@@ -55,7 +52,7 @@ pub enum NoticeDetails {
         /// The number of dead letters.
         count: u64,
     },
-    /// A replay job finished.
+    /// A replay or a recovery finished.
     Replayed {
         /// The change log entry that records the end of the job.
         change: ChangeId,
@@ -73,12 +70,29 @@ pub struct Notice {
     pub tenant: TenantId,
     /// The destination's id, or empty if the notice concerns all of the tenant's destinations.
     pub destination: String,
-    /// The destination type. Empty for a finished replay.
+    /// The destination type. Empty if `destination` is empty.
     pub kind: String,
     /// When the reported change happened.
     pub at: Timestamp,
     /// What happened.
     pub details: NoticeDetails,
+}
+
+impl Notice {
+    pub(super) fn new(
+        tenant: &Tenant,
+        destination: &Destination,
+        at: Timestamp,
+        details: NoticeDetails,
+    ) -> Self {
+        Self {
+            tenant: tenant.id.clone(),
+            destination: destination.id.to_string(),
+            kind: destination.spec.kind.clone(),
+            at,
+            details,
+        }
+    }
 }
 
 /// The destinations that must be checked for notices, because their health or their dead letters have changed.
@@ -135,8 +149,10 @@ pub fn find(
     minutes_until: Timestamp,
 ) -> Result<Vec<Notice>, StoreError> {
     let mut found = Vec::new();
-    for (destination_ref, since) in &candidates.health {
-        found.extend(health_notices(read, *destination_ref, *since)?);
+    if !candidates.health.is_empty() && data_format(read)? < FORMAT_V4 {
+        for (destination_ref, since) in &candidates.health {
+            found.extend(undamped_health_notices(read, *destination_ref, *since)?);
+        }
     }
     let minutes = candidates.minutes.iter();
     for (minute_start, destination_ref) in
@@ -159,47 +175,39 @@ pub fn certificate_expiry_notices(
     for key in certificate_warnings::list_pending(read, now.plus(limits::CERTIFICATE_WARNING), limit)? {
         let destination_ref = (key.partition, key.tenant, key.destination);
         let expires = key.expires;
-        found.extend(
-            resolve_destination(read, destination_ref)?.map(|(tenant, destination)| Notice {
-                tenant,
-                destination: destination.id.to_string(),
-                kind: destination.spec.kind,
-                at: now,
-                details: NoticeDetails::CertificateExpiring {
-                    destination_ref,
-                    expires,
-                },
-            }),
-        );
+        if let Some((tenant, destination)) = resolve_destination(read, destination_ref)? {
+            let details = NoticeDetails::CertificateExpiring {
+                destination_ref,
+                expires,
+            };
+            found.push(Notice::new(&tenant, &destination, now, details));
+        }
     }
     Ok(found)
 }
 
-fn resolve_destination(
+/// Returns a destination and its tenant, unless the destination has been removed.
+pub(super) fn resolve_destination(
     read: &dyn StoreReader,
     (partition, tenant, number): DestinationRef,
-) -> Result<Option<(TenantId, Destination)>, StoreError> {
+) -> Result<Option<(Tenant, Destination)>, StoreError> {
     let destination = config::destination_by_number(read, partition, tenant, number)?;
     let destination = destination.filter(|destination| !destination.is_removed());
     let tenant = config::tenant_by_number(read, partition, tenant)?;
-    Ok(tenant.map(|tenant| tenant.id).zip(destination))
+    Ok(tenant.zip(destination))
 }
 
-fn health_notices(
+/// Reports when a destination was marked as failing and when it recovered. This applies before data format 4, which is
+/// needed to store [alerts](super::alerts). Older versions derive the same notices, so a mixed cluster repeats none.
+fn undamped_health_notices(
     read: &dyn StoreReader,
     destination_ref: DestinationRef,
     since: Timestamp,
 ) -> Result<Vec<Notice>, StoreError> {
-    let latest =
-        counts::for_destination(read, destination_ref.0, destination_ref.1, destination_ref.2)?.latest;
-    let failing = latest.failing.map(|at| {
-        let notice_details = NoticeDetails::Failing {
-            failures: latest.failures,
-            last: latest.last_failure,
-        };
-        (at, notice_details)
-    });
-    let recovered = latest.recovered.map(|at| (at, NoticeDetails::Recovered));
+    let counts = counts::for_destination(read, destination_ref.0, destination_ref.1, destination_ref.2)?;
+    let latest = counts.latest;
+    let failing = latest.failing.map(|at| (at, AlertKind::Failing));
+    let recovered = latest.recovered.map(|at| (at, AlertKind::Recovered));
     let transitions: Vec<_> = [recovered, failing]
         .into_iter()
         .flatten()
@@ -211,12 +219,19 @@ fn health_notices(
     let Some((tenant, destination)) = resolve_destination(read, destination_ref)? else {
         return Ok(Vec::new());
     };
-    let notices = transitions.into_iter().map(|(at, notice_details)| Notice {
-        tenant: tenant.clone(),
-        destination: destination.id.to_string(),
-        kind: destination.spec.kind.clone(),
-        at,
-        details: notice_details,
+    let notices = transitions.into_iter().map(|(at, kind)| {
+        let alert = Alert {
+            kind,
+            at,
+            reason: Reason::Failures,
+            last: latest.last_failure,
+            failures: latest.failures,
+            waiting: counts.scheduled,
+            dead: counts.dead,
+            deadline: None,
+            sends_email: false,
+        };
+        Notice::new(&tenant, &destination, at, NoticeDetails::Alert(alert))
     });
     Ok(notices.collect())
 }
@@ -240,8 +255,7 @@ fn dead_letter_notices(
     let mut read_so_far = 0;
     tables::scan(read, range, |_: DeadLetterKey, letter| {
         read_so_far += 1;
-        let event_type = letter.event_type.as_ref();
-        if !event_type.is_some_and(|event_type| event_type.as_str().starts_with("pushrail.")) {
+        if !is_notice(&letter) {
             *causes.entry(letter.cause).or_default() += 1;
         }
         Ok(tables::continue_if(read_so_far < DEAD_LETTERS_MAX))
@@ -249,14 +263,17 @@ fn dead_letter_notices(
     let Some((tenant, destination)) = resolve_destination(read, destination_ref)? else {
         return Ok(Vec::new());
     };
-    let notices = causes.into_iter().map(|(cause, count)| Notice {
-        tenant: tenant.clone(),
-        destination: destination.id.to_string(),
-        kind: destination.spec.kind.clone(),
-        at: minute_start,
-        details: NoticeDetails::DeadLetters { cause, count },
+    let notices = causes.into_iter().map(|(cause, count)| {
+        let details = NoticeDetails::DeadLetters { cause, count };
+        Notice::new(&tenant, &destination, minute_start, details)
     });
     Ok(notices.collect())
+}
+
+/// Whether a dead letter's event is itself a notice.
+pub(super) fn is_notice(letter: &DeadLetter) -> bool {
+    let event_type = letter.event_type.as_ref();
+    event_type.is_some_and(|event_type| event_type.as_str().starts_with("pushrail."))
 }
 
 fn collect_change_notices(
@@ -279,16 +296,27 @@ fn collect_change_notices(
             )
         };
         let page = changes::list(read, &query, from.as_deref(), keep, |_| false)?;
-        found.extend(
-            page.rows
-                .into_iter()
-                .filter_map(|(id, change)| notice_for_change(id, change)),
-        );
+        let rows = page.rows.into_iter();
+        for mut notice in rows.filter_map(|(id, change)| notice_for_change(id, change)) {
+            if notice.kind.is_empty() {
+                notice.kind = destination_kind(read, &notice)?;
+            }
+            found.push(notice);
+        }
         from = page.next;
         if from.is_none() {
             return Ok(());
         }
     }
+}
+
+/// Returns the type of a notice's destination, which the change log does not record for a job.
+fn destination_kind(read: &dyn StoreReader, notice: &Notice) -> Result<String, StoreError> {
+    let (Some(tenant), Ok(id)) = (config::tenant(read, &notice.tenant)?, notice.destination.parse()) else {
+        return Ok(String::new());
+    };
+    let destination = config::current_or_removed_destination(read, &tenant, &id)?;
+    Ok(destination.map(|found| found.spec.kind).unwrap_or_default())
 }
 
 fn notice_for_change(change: ChangeId, Change { at, details, .. }: Change) -> Option<Notice> {
@@ -299,7 +327,7 @@ fn notice_for_change(change: ChangeId, Change { at, details, .. }: Change) -> Op
         (
             Action::JobDone,
             Some(ObjectState::Job {
-                kind: JobKind::Replay,
+                kind: JobKind::Replay | JobKind::Recover,
                 ..
             }),
         ) => {

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use pushrail_model::alert::AlertState;
 use pushrail_model::health::{AttemptCounters, LastFailure, LatestAttempts};
 use pushrail_model::time::Timestamp;
 
@@ -31,6 +32,9 @@ pub struct DestinationCounts {
     pub discarded_dropped: u64,
     /// The summary of the destination's latest attempts.
     pub latest: LatestAttempts,
+    /// What the tenant has been told, or `None` before the first alert. It is stored with the counters, so that one
+    /// scan finds the destinations that may need an alert.
+    pub alerts: Option<AlertState>,
 }
 
 /// The number of a destination's dead letters with one cause. A count of zero is not stored.
@@ -68,7 +72,8 @@ message!(
         expired_dropped,
         discarded,
         discarded_dropped,
-        latest
+        latest,
+        alerts
     }
 );
 message!(LastFailure = LastFailure { cause, status, at });
@@ -93,6 +98,7 @@ impl WireField<Option<proto::Latest>> for LatestAttempts {
             failing: self.failing.to_field(),
             recovered: self.recovered.to_field(),
             failed_earlier: self.failed_earlier.to_field(),
+            cleared: self.cleared.to_field(),
         })
     }
 
@@ -106,6 +112,7 @@ impl WireField<Option<proto::Latest>> for LatestAttempts {
             failing: found.failing.map(Timestamp),
             recovered: found.recovered.map(Timestamp),
             failed_earlier: found.failed_earlier.map(Timestamp),
+            cleared: found.cleared.map(Timestamp),
         })
     }
 }

@@ -3,6 +3,7 @@
 use pushrail_machine::command::{Command, RaiseFormat};
 use pushrail_machine::query::{self, stats};
 use pushrail_model::delivery::DeliveryKey;
+use pushrail_model::event::NewEvent;
 use pushrail_model::format;
 use pushrail_model::health::{AttemptCounters, Health, LatestAttempts, Reason};
 use pushrail_model::limits;
@@ -37,8 +38,13 @@ pub(crate) fn tenant(machine: &TestMachine) -> Tenant {
 }
 
 pub(crate) fn publish(machine: &mut TestMachine) -> DeliveryKey {
+    publish_with(machine, |_| {})
+}
+
+pub(crate) fn publish_with(machine: &mut TestMachine, edit: impl FnOnce(&mut NewEvent)) -> DeliveryKey {
     let tenant = tenant(machine);
-    let event = samples::event(&machine.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
+    let mut event = samples::event(&machine.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
+    edit(&mut event);
     let destination = event.destinations[0];
     machine.run(samples::accept_events(&tenant, vec![event]));
     let (tenant, id) = machine.events.last().unwrap();
@@ -223,7 +229,7 @@ fn health_reflects_attempt_outcomes() {
 
     publish(&mut machine);
     machine.time = machine.time.plus(Span::from_secs(600));
-    assert!(matches!(evaluate_health(&machine).1, Reason::Overdue(late) if late >= Span::from_secs(599)));
+    assert_eq!(evaluate_health(&machine).1, Reason::Overdue);
 }
 
 #[test]

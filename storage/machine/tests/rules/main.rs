@@ -6,6 +6,7 @@
     reason = "a test may fail loudly, and reads its scenarios and golden files"
 )]
 
+mod alerts;
 mod api_keys;
 mod backfill;
 mod bounds;
@@ -33,6 +34,7 @@ mod recovery;
 mod refilter;
 mod removals;
 mod render;
+mod replay_order;
 mod replays;
 mod retention;
 mod retry_window;

@@ -4,8 +4,9 @@
 use std::cell::Cell;
 
 use bytes::Bytes;
-use pushrail_machine::query::notices::{NoticeCandidates, NoticeDetails, find};
+use pushrail_machine::query::notices::{Notice, NoticeCandidates, NoticeDetails, find};
 use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table};
+use pushrail_model::alert::AlertKind::Failing;
 use pushrail_model::format;
 use pushrail_model::hint::Hint;
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
@@ -80,7 +81,7 @@ fn hints_find_same_notices_without_full_scan() {
     assert_eq!(found(&hinted, later), found(&scanned, later));
     let first = found(&hinted, machine.time);
     assert!(
-        matches!(&first[..], [one] if matches!(one.details, NoticeDetails::Failing { .. })),
+        matches!(&first[..], [Notice { details: NoticeDetails::Alert(one), .. }] if one.kind == Failing),
         "{first:?}"
     );
     hinted.remove_checked(machine.time);

@@ -71,7 +71,7 @@ pub fn find_destinations_to_disable(
             .filter(|destination| destination.state == DestinationState::Active)
             .and_then(|destination| destination.spec.effective_disable_after());
         if let Some(after) = after.filter(|after| since <= now.minus(*after))
-            && has_failure_in_every_interval(read, &destination_key, now.minus(after), now)?
+            && has_failure_in_every_interval(read, &destination_key, now.minus(after), now, INTERVALS)?
         {
             found.push(FailingDestination {
                 partition: key.partition,
@@ -86,19 +86,51 @@ pub fn find_destinations_to_disable(
     Ok(found)
 }
 
-/// Splits the time from `since` to `until` into `INTERVALS` intervals, and returns whether the destination had a failed
+/// Returns the earliest time at which a destination is disabled, if it needs to fail for only one more interval.
+/// Returns `None` if the warning that was given at `warned_at` still applies.
+pub(crate) fn deadline_to_warn_of(
+    read: &dyn StoreReader,
+    key: &DestinationKey,
+    destination: &Destination,
+    latest: &LatestAttempts,
+    warned_at: Timestamp,
+    now: Timestamp,
+) -> Result<Option<Timestamp>, StoreError> {
+    let (Some(after), Some(since)) = (destination.spec.effective_disable_after(), latest.failing_since)
+    else {
+        return Ok(None);
+    };
+    let interval = Span(after.0 / INTERVALS);
+    let start = now.plus(interval).minus(after);
+    let is_close = destination.state == DestinationState::Active
+        && since <= start
+        && warned_at < since.max(now.minus(after))
+        && latest.last_failed_at() >= Some(now.minus(interval))
+        && has_failure_in_every_interval(read, key, start, now, INTERVALS - 1)?;
+    if !is_close {
+        return Ok(None);
+    }
+    // If the failures had a gap, the period effectively began after it.
+    let deadline = since.plus(after).max(now);
+    let had_gap =
+        deadline == now && !has_failure_in_every_interval(read, key, now.minus(after), now, INTERVALS)?;
+    Ok(Some(if had_gap { now.plus(interval) } else { deadline }))
+}
+
+/// Splits the time from `since` to `until` into `intervals` parts, and returns whether the destination had a failed
 /// attempt in each.
 fn has_failure_in_every_interval(
     read: &dyn StoreReader,
     destination_key: &DestinationKey,
     since: Timestamp,
     until: Timestamp,
+    intervals: u64,
 ) -> Result<bool, StoreError> {
     let scope = StatsScope {
         tenant: Some((destination_key.partition, destination_key.tenant)),
         destination: Some(destination_key.destination),
     };
-    let length = (until.since(since).0 / INTERVALS).max(1);
+    let length = (until.since(since).0 / intervals).max(1);
     let mut next = 0;
     stats::scan_minute_counters(read, scope, since, until, |minute| {
         let part = minute.starts_at.since(since).0 / length;
@@ -111,5 +143,5 @@ fn has_failure_in_every_interval(
             ControlFlow::Break(())
         }
     })?;
-    Ok(next >= INTERVALS)
+    Ok(next >= intervals)
 }
