@@ -2,13 +2,14 @@
 //! backfill sends events that were never routed to a destination.
 
 use harness::cluster::ClusterOptions;
+use harness::eventually::eventually;
 use harness::response_script::ResponseScript;
 use serde_json::json;
 
 use crate::private::OLD_KEY;
 use crate::retention::set_clocks_seconds_ahead;
 use crate::terminal::{CliTerminal, assert_contains};
-use crate::test_env::TestEnv;
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 const RECOVER: &str = "pushrail deliveries recover --destination shop";
 const BACKFILL: &str = "pushrail deliveries backfill --destination shop --since 1h";
@@ -79,6 +80,54 @@ async fn recovery_sends_pending_and_dead_deliveries() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn recovery_and_replay_keep_order_of_each_key() {
+    let (env, terminal) = start_with_two_webhooks().await;
+    terminal.run_ok("pushrail routes create shop --pattern '**' --destination shop");
+    let publish = |key: &str, number: u32| {
+        terminal.run_ok(&format!(
+            "pushrail publish --type user.made --ordering-key {key} --data {number} -o name"
+        ))
+    };
+    let arrivals = async |command: &str, count: usize| {
+        env.receiver.clear_requests();
+        terminal.run_ok(command);
+        eventually("the events have arrived", WAIT_TIMEOUT, || async {
+            let requests = env.receiver.requests_to("/shop").into_iter();
+            let bodies: String = requests.map(|request| char::from(request.body[0])).collect();
+            if bodies.len() >= count {
+                Ok(bodies)
+            } else {
+                Err(bodies)
+            }
+        })
+        .await
+    };
+    env.receiver.set_script("/shop", ResponseScript::always(400));
+    let dead = [("a", 1), ("a", 2), ("b", 6)].map(|(key, number)| publish(key, number));
+    let count = "echo $(pushrail dlq list --destination shop -o name | wc -l) dead";
+    terminal.wait_for_output(count, "3 dead").await;
+    terminal.run_ok(&format!("pushrail events replay {}", dead[0]));
+    terminal.wait_for_output(count, "3 dead").await;
+
+    let replayed = arrivals("pushrail dlq replay --all --destination shop --rate-limit 4", 3).await;
+
+    assert_eq!(replayed.replace('6', ""), "12");
+    terminal.wait_for_output(count, "3 dead").await;
+    env.receiver.set_script("/shop", ResponseScript::always(500));
+    terminal.wait_for_explanation(&publish("a", 3), "retry 1").await;
+    // With this rate limit, the job would wait forever if the two held deliveries counted as a backlog.
+    terminal.run_ok("pushrail destinations pause shop && pushrail destinations update shop --rate-limit 1");
+    publish("a", 4);
+    publish("b", 7);
+    env.receiver.set_script("/shop", ResponseScript::default());
+
+    let recovered = arrivals(&format!("{RECOVER} --resume"), 6).await;
+
+    assert_eq!(recovered.replace(['6', '7'], ""), "1234");
+    assert_eq!(recovered.replace(['1', '2', '3', '4'], ""), "67");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn backfill_sends_events_matching_current_routes() {
     let (env, terminal) = start_with_two_webhooks().await;
     let [matching, _, odd, erased] =
@@ -86,7 +135,7 @@ async fn backfill_sends_events_matching_current_routes() {
     terminal.run_ok(&format!("pushrail events expunge {erased} --yes"));
     terminal.run_ok("pushrail publish --type user.made --data '{}'");
     terminal.run_ok("age-keygen -o me.key; pushrail tenants update acme --recipient $(age-keygen -y me.key)");
-    terminal.publish(r#"{"a":{"n":2}}"#);
+    let private = terminal.publish(r#"{"a":{"n":2}}"#);
     terminal
         .run_ok("pushrail routes create shop --pattern 'hook.*' --destination shop --filter 'data.a.n > 1'");
     let replay = "pushrail deliveries replay --destination shop --since 1h";
@@ -125,6 +174,27 @@ async fn backfill_sends_events_matching_current_routes() {
         "2 already routed",
     );
     assert_contains(&terminal.run_ok("pushrail changes list -o json"), "backfill");
+
+    // Neither a backfill nor a replay can send a private event that was delivered.
+    terminal.wait_for_explanation(&private, "⇒ delivered").await;
+    let accepted = terminal.run_json(&format!("pushrail events get {private}"))["event"]["accepted"].clone();
+    for flags in [
+        format!("{accepted} --dry-run"),
+        accepted.to_string(),
+        "1h".to_owned(),
+    ] {
+        let replay = format!("pushrail deliveries replay --destination hook --since {flags}");
+        let output = terminal.run_expecting_code(0, &replay);
+        assert_contains(
+            &output,
+            "(1 in this time range); to send one, run: pushrail events replay",
+        );
+        assert!(!output.contains("backfill"), "{output}");
+    }
+    assert_contains(
+        &terminal.run_ok("pushrail jobs get $(pushrail jobs list -o name | sed -n 2p)"),
+        "1 (1 private)",
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

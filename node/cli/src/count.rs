@@ -35,6 +35,10 @@ pub(crate) async fn print_range_replay_counts(
         counted = merge_counts(counted, response);
         if counted.next_page_token.is_empty() {
             print_counts(session, &counted, "accepted", rate_limit)?;
+            let private = sum_replay_counts(&counted.parts, |part| part.private_skipped);
+            if private > 0 {
+                outcome::explain_private_events(session, &request.tenant, &private.to_string());
+            }
             if sum_replay_counts(&counted.parts, |part| part.to_replay) == 0 {
                 outcome::explain_empty_replay(session, &request).await;
             }
@@ -116,6 +120,7 @@ fn merge_counts(totals: CountReplayResponse, mut next: CountReplayResponse) -> C
         part.expired += before.expired;
         part.scheduled += before.scheduled;
         part.discarded += before.discarded;
+        part.private_skipped += before.private_skipped;
     }
     next
 }

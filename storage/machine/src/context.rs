@@ -304,6 +304,12 @@ impl<'t, 'b> ApplyContext<'t, 'b> {
             .or_insert((due, (due <= self.now).then_some(seq)));
     }
 
+    /// Adds a hint for the shard's owner that any number of deliveries in `queue` may be due from `due` on.
+    pub(crate) fn hint_queue_due(&mut self, queue: QueueKey, due: Timestamp) {
+        let hint = self.due.entry(queue).or_insert((due, None));
+        *hint = (due.min(hint.0), None);
+    }
+
     /// Adds a hint that the destination of `queue` has changed. If the shard's owner has backed off after failures, the
     /// hint makes it try the destination again.
     pub(crate) fn hint_destination_changed(&mut self, queue: QueueKey) {

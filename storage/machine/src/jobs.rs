@@ -14,18 +14,24 @@ use pushrail_model::time::Timestamp;
 use crate::changes;
 use crate::context::ApplyContext;
 use crate::keys::{JobKey, prefix};
+use crate::replay_order;
 use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::{self, names};
 
-/// Writes a job.
-pub(crate) fn put(context: &mut ApplyContext<'_, '_>, key: &JobKey, job: &Job) {
+/// Writes a job. If the job is not running, this also releases the deliveries that it held.
+pub(crate) fn put(context: &mut ApplyContext<'_, '_>, key: &JobKey, job: &Job) -> Result<(), StoreError> {
     tables::put(context.txn, key, job);
     match job.state {
         JobState::Running => tables::put_empty_row(context.txn, &key.running_key()),
         JobState::Done | JobState::Cancelled | JobState::Paused => {
             tables::delete(context.txn, &key.running_key());
+            replay_order::wake_held_deliveries(context, key, job)?;
         }
     }
+    if job.state == JobState::Cancelled {
+        replay_order::clear(context, key, job)?;
+    }
+    Ok(())
 }
 
 /// Ends a job.

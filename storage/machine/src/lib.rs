@@ -38,6 +38,7 @@ mod ordering;
 mod purge;
 mod record_order;
 mod reject;
+mod replay_order;
 mod requests;
 mod retention;
 mod sessions;

@@ -1,6 +1,7 @@
 //! Ordering groups. A group consists of one destination's open deliveries whose events have the same ordering key. They
 //! are sent one after another in the order of acceptance, and a replayed delivery joins its group again.
-//! Invariant: exactly one delivery of a group is due or dead. The others wait, with the due time `NEVER`.
+//! Invariant: a group has one head, which is due or dead. The others wait with the due time `NEVER`, or are dead letters
+//! after the head. The head is the earliest event, unless an earlier one joined before data format 4.
 
 use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, NEVER};
 use pushrail_model::ids::EventSeq;
@@ -18,21 +19,20 @@ pub(crate) fn group_id(ordering_key: &str) -> Option<u64> {
     (!ordering_key.is_empty()).then(|| xxh3_64_with_seed(ordering_key.as_bytes(), 4))
 }
 
-/// Adds a delivery to its ordering group. Returns whether the delivery must wait because the group already has other
-/// deliveries.
+/// Adds a delivery to its ordering group. Returns the first of the deliveries that the group already had.
 pub(crate) fn join_group(
     context: &mut ApplyContext<'_, '_>,
     key: &DeliveryKey,
     group: u64,
-) -> Result<bool, StoreError> {
-    let waits = first_member_seq(context, key, group)?.is_some();
+) -> Result<Option<EventSeq>, StoreError> {
+    let first = first_member_seq(context, key, group)?;
     let start = context
         .group_starts
         .entry(group_key(key, group))
         .or_insert(key.seq);
     *start = key.seq.min(*start);
     tables::put_empty_row(context.txn, &OrderingGroupKey::for_delivery(key, group));
-    Ok(waits)
+    Ok(first)
 }
 
 /// Removes a delivery from its ordering group. Returns the group's first remaining delivery if it is still waiting, so
@@ -51,16 +51,37 @@ pub(crate) fn leave_group(
         return Ok(None);
     };
     let next = DeliveryKey { seq, ..*key };
-    let Some(delivery) = tables::get(context.txn, &next)? else {
-        let row = OrderingGroupKey::for_delivery(&next, group);
-        return Err(corrupt_row_error(
-            OrderingGroupKey::TABLE,
-            &row.encode(),
-            "an ordering group refers to a missing delivery",
-        ));
-    };
+    let delivery = require_member(context.txn, &next, group)?;
     let waits = delivery.state == (DeliveryState::Scheduled { due: NEVER });
     Ok(waits.then_some((next, delivery)))
+}
+
+/// Whether an earlier delivery is the head of the ordering group of the member `key`.
+pub(crate) fn is_behind_head(
+    context: &mut ApplyContext<'_, '_>,
+    key: &DeliveryKey,
+    group: u64,
+) -> Result<bool, StoreError> {
+    let Some(seq) = first_member_seq(context, key, group)?.filter(|first| *first < key.seq) else {
+        return Ok(false);
+    };
+    let first = require_member(context.txn, &DeliveryKey { seq, ..*key }, group)?;
+    Ok(first.state != DeliveryState::Scheduled { due: NEVER })
+}
+
+/// Reads a delivery that an ordering group lists.
+pub(crate) fn require_member(
+    read: &dyn StoreReader,
+    key: &DeliveryKey,
+    group: u64,
+) -> Result<Delivery, StoreError> {
+    tables::get(read, key)?.ok_or_else(|| {
+        corrupt_row_error(
+            OrderingGroupKey::TABLE,
+            &OrderingGroupKey::for_delivery(key, group).encode(),
+            "an ordering group refers to a missing delivery",
+        )
+    })
 }
 
 /// Whether a delivery is currently a member of the ordering group `group`.

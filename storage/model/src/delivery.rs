@@ -119,7 +119,8 @@ pub struct Delivery {
     pub run: Run,
     /// The number of attempts made in the current run. The next attempt's number is this value plus one.
     pub attempts_made: u32,
-    /// When the first attempt of this run was due. The retry window starts here.
+    /// When the first attempt of this run was due. The retry window starts here. While the delivery waits for an
+    /// earlier event, this is the earliest time at which it can become due.
     pub first_due: Timestamp,
     /// The total time that the destination had already spent paused or disabled when this run started. Subtracting it
     /// from the destination's current total gives the time by which this run's retry window is extended.

@@ -65,6 +65,7 @@ pub struct JobWindow {
 /// A job's position in the rows that it scans. The order of the scan depends on what the job covers:
 ///
 /// - dead letters, by the time at which they failed;
+/// - dead letters that have an ordering key, from data format 4 on, by ordering group and then by event;
 /// - deliveries that are waiting for a retry, by due time;
 /// - other deliveries, by destination and then by event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,6 +79,10 @@ pub struct JobCursor {
     pub destination: DestinationNo,
     /// Whether a recovery has finished processing the waiting deliveries, and is now scanning the dead letters.
     pub at_dead_letters: bool,
+    /// Whether the job is still sorting its dead letters by ordering key, which it does before it sends anything.
+    pub sorting: bool,
+    /// The delivery's ordering group, while the job replays the dead letters that it has sorted.
+    pub order_group: Option<u64>,
 }
 
 /// The outcomes of the deliveries that a job sent. A delivery that is in none of these counts has not been attempted
@@ -227,4 +232,7 @@ pub struct Job {
     pub outcome: Option<JobOutcome>,
     /// The counts of the events that a backfill has skipped, or `None` for any other kind of job.
     pub skipped: Option<SkipCounts>,
+    /// The number of deliveries that a replay of a time range skips because their events are private, counted when the
+    /// job started.
+    pub private_skipped: u64,
 }

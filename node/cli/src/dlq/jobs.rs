@@ -190,7 +190,11 @@ pub(crate) async fn report_started_job(
 ) -> Result<(), CliError> {
     let mut ended = Ok(());
     if wait && let Some(job) = response.job.take() {
-        let job = wait_for_job(session, job, &response.token).await?;
+        let job = DeadLetterJob {
+            // Before data format 4, only the first response has this count.
+            private_skipped: job.private_skipped,
+            ..wait_for_job(session, job, &response.token).await?
+        };
         ended = check_not_cancelled(&job).and(check_job_succeeded(
             &job,
             resume_hint(session, &job).await.is_some(),
@@ -207,6 +211,9 @@ pub(crate) async fn report_started_job(
     if let Some(job) = replayed {
         if let Some(reason) = resume_hint(session, &job).await {
             session.warn(&reason);
+        }
+        if job.private_skipped > 0 {
+            outcome::explain_private_events(session, &job.tenant, &format_private_count(&job));
         }
         outcome::explain_empty_job(session, &job).await;
     }
@@ -265,7 +272,7 @@ fn describe_selection(job: &DeadLetterJob, times: &TimeFormatter) -> String {
     )
 }
 
-/// Returns the number of deliveries or events that the job skipped. For a backfill, it includes the reasons.
+/// Returns the number of deliveries or events that the job skipped. It includes the reasons that are known.
 fn format_skipped_count(job: &DeadLetterJob) -> String {
     let reasons = job.skipped.unwrap_or_default().reasons();
     let reasons: Vec<_> = reasons
@@ -273,9 +280,19 @@ fn format_skipped_count(job: &DeadLetterJob) -> String {
         .map(|(reason, count)| format!("{count} {reason}"))
         .collect();
     match reasons.as_slice() {
+        [] if job.private_skipped > 0 => format!(
+            "{} ({} private)",
+            job.passed.max(job.private_skipped),
+            format_private_count(job)
+        ),
         [] => job.passed.to_string(),
         all => all.join(", "),
     }
+}
+
+fn format_private_count(job: &DeadLetterJob) -> String {
+    let bound = if job.total.is_none() { "at least " } else { "" };
+    format!("{bound}{}", job.private_skipped)
 }
 
 fn actor_or_dash(actor: &str) -> String {

@@ -99,6 +99,14 @@ pub(super) async fn explain_empty_job(session: &Session, job: &DeadLetterJob) {
     }
 }
 
+/// Says that the replay of a time range skips `count` deliveries of private events, and how to replay them.
+pub(crate) fn explain_private_events(session: &Session, tenant: &str, count: &str) {
+    session.warn(&format!(
+        "a replay skips private events that the cluster can no longer decrypt ({count} in this time range); to send \
+         one, run: pushrail events replay EVENT --tenant {tenant} --identity FILE"
+    ));
+}
+
 /// Says why the replay of a time range selects nothing, and what to do instead.
 pub(crate) async fn explain_empty_replay(session: &Session, request: &CountReplayRequest) {
     let one_part = CountReplayRequest {
@@ -106,10 +114,11 @@ pub(crate) async fn explain_empty_replay(session: &Session, request: &CountRepla
         ..request.clone()
     };
     if let Ok(counted) = session.client.count_replay(one_part).await {
-        session.warn(&empty_replay_reason(
-            request,
-            counted.parts.first().copied().unwrap_or_default(),
-        ));
+        let found = counted.parts.first().copied().unwrap_or_default();
+        // Private events have their own explanation, and a backfill would skip them too.
+        if found.private_skipped == 0 || found.scheduled > 0 {
+            session.warn(&empty_replay_reason(request, found));
+        }
     }
 }
 

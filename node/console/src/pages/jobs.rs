@@ -220,7 +220,7 @@ fn outcome_counts(job: &DeadLetterJob) -> Vec<(&'static str, String)> {
 }
 
 fn empty_job_reason(job: &DeadLetterJob) -> &'static str {
-    if job.state() != DeadLetterJobState::Done || job.taken > 0 {
+    if job.state() != DeadLetterJobState::Done || job.taken > 0 || job.private_skipped > 0 {
         return "";
     }
     match job.kind() {

@@ -17,7 +17,7 @@ use crate::delivery::backlog::ScheduleRow;
 pub(crate) enum DueRowStatus {
     /// The delivery can start under this epoch.
     Due(Box<DueDelivery>, Epoch),
-    /// The delivery has ended or was rescheduled, so there is nothing to start.
+    /// The delivery has ended, was rescheduled or waits for a recovery, so there is nothing to start.
     Gone,
     /// The destination is paused or disabled.
     Held,
@@ -45,6 +45,9 @@ pub(crate) fn inspect_due_row(
     };
     if due.destination.state.is_on_hold() && !faulty::is_enabled(InjectedBug::IgnorePause) {
         return Ok(DueRowStatus::Held);
+    }
+    if due.delivery.order_group.is_some() && query::due::is_held_by_recovery(view, queue, row.1)? {
+        return Ok(DueRowStatus::Gone);
     }
     // If the delivery was rescheduled, this row is outdated. The queue reads the delivery's new row when it becomes
     // due.

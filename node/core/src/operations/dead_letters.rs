@@ -6,7 +6,7 @@ use pushrail_machine::query::{self, config, delivery, jobs};
 use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::change::Actor;
 use pushrail_model::delivery::DeliveryKey;
-use pushrail_model::format::FORMAT_V3;
+use pushrail_model::format::{FORMAT_V3, FORMAT_V4};
 use pushrail_model::ids::{DeliveryId, DestinationNo, TenantId};
 use pushrail_model::job::{Job, JobKind};
 use pushrail_model::replay::{DiscardOutcome, ReplayOutcome};
@@ -134,10 +134,14 @@ impl ApiOperations {
         deadline: Instant,
     ) -> Result<(JobWithDestination, ConsistencyToken), ApiError> {
         let tenant = command.tenant.clone();
-        command.follow |=
-            command.kind != JobKind::Discard && query::data_format(&self.replica().view())? >= FORMAT_V3;
+        let format = query::data_format(&self.replica().view())?;
+        command.follow |= command.kind != JobKind::Discard && format >= FORMAT_V3;
+        // Earlier formats cannot store this count, so only the response has it.
+        let unstored = (format < FORMAT_V4).then(|| std::mem::take(&mut command.private_skipped));
         let proposed = self.propose(Command::StartJob(command), deadline).await?;
-        self.read_back_job(deadline, &tenant, &proposed).await
+        let (mut started, token) = self.read_back_job(deadline, &tenant, &proposed).await?;
+        started.job.private_skipped = unstored.unwrap_or(started.job.private_skipped);
+        Ok((started, token))
     }
 
     /// Cancels a job.

@@ -40,6 +40,9 @@ const JOBS_MAX: usize = 64;
 /// A replay waits while more than this many deliveries are due at its destination. A new event therefore waits behind
 /// at most this many deliveries, plus those that one step of the replay adds.
 const DUE_AHEAD_MAX: usize = 256;
+/// The maximum number of due deliveries that a round examines for a job. It exceeds `DUE_AHEAD_MAX` because those that
+/// a recovery holds do not count.
+const DUE_READ_MAX: usize = 2048;
 /// The maximum number of deliveries that a round reads ahead for a job, in order to skip the deliveries that the job
 /// does not affect. Reading this many takes about 20 ms.
 const READ_AHEAD_MAX: usize = 20_000;
@@ -111,7 +114,7 @@ struct JobSchedulerState {
     counted: bool,
     /// Whether all failed attempts have been indexed.
     indexed: bool,
-    /// For each destination, a position in its schedule before which no delivery is due. Reads start at that position,
+    /// For each destination, a position in its schedule before which no delivery can be sent. Reads start there,
     /// so that a round never rereads finished deliveries.
     heads: HashMap<QueueKey, (Timestamp, EventSeq)>,
     /// The last job of the previous round. The next round starts after this job, so that waiting jobs do not block the
@@ -158,7 +161,7 @@ fn next_steps(view: &dyn StoreReader, scheduler: &mut JobSchedulerState) -> Resu
     let now = Instant::now();
     for (partition, tenant, job) in running {
         let mut taken_max = limits::JOB_STEP_TAKEN_MAX;
-        if job.rate > 0 {
+        if job.rate > 0 && !job.cursor.sorting {
             let job_key = (partition, tenant, job.number);
             let mut rate_limiter = scheduler
                 .rate_limiters
@@ -171,7 +174,7 @@ fn next_steps(view: &dyn StoreReader, scheduler: &mut JobSchedulerState) -> Resu
             checked_all = false;
             continue;
         }
-        if job.kind != JobKind::Discard {
+        if job.kind != JobKind::Discard && !job.cursor.sorting {
             taken_max = taken_max.min(step_deliveries_max(
                 view,
                 (partition, tenant),
@@ -264,13 +267,23 @@ fn step_deliveries_max(
         .copied()
         .unwrap_or((Timestamp::ZERO, EventSeq::ZERO));
     let now = query::cluster_time(view)?;
-    let due = due::list_after(view, queue, from, now, DUE_AHEAD_MAX + 1)?;
-    // Remember where the next read can start. If nothing is due, that is the state's current time, because new
-    // deliveries cannot become due earlier.
-    heads.insert(queue, due.first().copied().unwrap_or((now, EventSeq::ZERO)));
     let recent = query::health::recent_attempt_counts(view, (partition, tenant), destination.number, now)?;
     let ahead = estimate_events_per_second(&destination.spec, recent).min(DUE_AHEAD_MAX);
-    Ok(if due.len() <= ahead { ahead } else { 0 })
+    let rows = due::list_after(view, queue, from, now, DUE_READ_MAX)?;
+    let cut_at = rows.get(DUE_READ_MAX - 1).copied();
+    let mut sendable = Vec::new();
+    for row in rows {
+        // Held deliveries wait for a recovery, so the recovery must not wait for them.
+        if sendable.len() <= ahead && !due::is_held_by_recovery(view, queue, row.1)? {
+            sendable.push(row);
+        }
+    }
+    // Remember where the next read can start. If nothing is due, that is the state's current time, because new
+    // deliveries cannot become due earlier.
+    let head = sendable.first().copied().or(cut_at);
+    heads.insert(queue, head.unwrap_or((now, EventSeq::ZERO)));
+    let has_room = sendable.len() <= ahead && cut_at.is_none();
+    Ok(if has_room { ahead } else { 0 })
 }
 
 /// Estimates how many events a destination handles per second, from its rate limit and its recent attempts. A request

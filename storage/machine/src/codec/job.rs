@@ -34,6 +34,8 @@ message!(
         destination,
         seq: (index, position),
         at_dead_letters,
+        sorting,
+        order_group,
     }
 );
 message!(TrackingJob = FollowedBy { job, has_failed });
@@ -91,6 +93,7 @@ message!(
         refilter,
         outcome,
         skipped,
+        private_skipped,
     }
 );
 

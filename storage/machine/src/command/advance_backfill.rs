@@ -132,7 +132,7 @@ pub(super) fn handle(
         jobs::mark_ended(&mut job, JobState::Done, context.now, "");
         jobs::record_start_or_end(context, &key, &job, job.audit_actor.as_ref(), &job.request_id)?;
     }
-    jobs::put(context, &key, &job);
+    jobs::put(context, &key, &job)?;
     Ok(jobs::job_response(&job))
 }
 

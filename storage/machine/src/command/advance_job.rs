@@ -1,6 +1,7 @@
 //! `AdvanceJob` runs one bounded step of a job, starting at the job's cursor. A repeated step, or one from a deposed
 //! leader, names an outdated cursor and has no effect.
 
+pub(super) mod dead_letters;
 pub(super) mod recovery;
 mod step;
 pub(super) mod waiting;
@@ -14,22 +15,20 @@ use pushrail_model::job::{Job, JobCursor, JobKind, JobState};
 use pushrail_model::limits;
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
-use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::message;
-use crate::command::advance_job::step::{JobStep, StepLimits};
+use crate::command::advance_job::step::StepLimits;
 use crate::command::start_replay::{
     clear_transform_result, replay_rejection_reason, set_refilter_for_next_run,
 };
 use crate::context::ApplyContext;
 use crate::job_outcome;
 use crate::jobs;
-use crate::keys::{DeadLetterKey, DestinationKey, JobKey, TableKey, prefix};
+use crate::keys::{DestinationKey, JobKey, TableKey};
 use crate::lifecycle;
-use crate::query::page::successor_key;
 use crate::reject;
-use crate::store::{Direction, KeyRange, StoreError, StoreReader};
-use crate::tables::{self, continue_if, corrupt_row_error};
+use crate::store::StoreError;
+use crate::tables::{self, corrupt_row_error};
 
 /// Advances a job by one bounded step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,7 +105,12 @@ pub(super) fn handle(
         jobs::mark_ended(&mut job, JobState::Cancelled, context.now, "");
         let remover = removal_actor(context, &key, &job)?;
         jobs::record_start_or_end(context, &key, &job, remover.as_ref(), "")?;
-        jobs::put(context, &key, &job);
+        jobs::put(context, &key, &job)?;
+        return Ok(jobs::job_response(&job));
+    }
+    if job.cursor.sorting {
+        dead_letters::sort_next(context, &key, &mut job, bounds.read)?;
+        jobs::put(context, &key, &job)?;
         return Ok(jobs::job_response(&job));
     }
 
@@ -124,7 +128,7 @@ pub(super) fn handle(
         (JobKind::Backfill, _) => return Ok(jobs::job_response(&job)),
         (JobKind::Retry, _) => waiting::scan_deliveries_awaiting_retry(context, &key, &job, bounds)?,
         (JobKind::Recover, _) if job.cursor.at_dead_letters => {
-            scan_dead_letters(context.txn, &key, &job, bounds)?
+            dead_letters::select_next(context, &key, &job, bounds)?
         }
         (JobKind::Recover, _) => recovery::continue_with_dead_letters(
             waiting::scan_deliveries_awaiting_retry(context, &key, &job, bounds)?,
@@ -132,7 +136,7 @@ pub(super) fn handle(
         (JobKind::Replay | JobKind::Discard, Some(window)) => {
             window::scan_replay_window(context.txn, &key, &job, window, bounds)?
         }
-        (JobKind::Replay | JobKind::Discard, None) => scan_dead_letters(context.txn, &key, &job, bounds)?,
+        (JobKind::Replay | JobKind::Discard, None) => dead_letters::select_next(context, &key, &job, bounds)?,
     };
     let mut taken = 0;
     for delivery in &step.taken {
@@ -153,7 +157,7 @@ pub(super) fn handle(
         jobs::mark_ended(&mut job, JobState::Done, context.now, "");
         jobs::record_start_or_end(context, &key, &job, job.audit_actor.as_ref(), &job.request_id)?;
     }
-    jobs::put(context, &key, &job);
+    jobs::put(context, &key, &job)?;
     Ok(jobs::job_response(&job))
 }
 
@@ -182,52 +186,6 @@ fn removal_actor(
         },
         ..Actor::default()
     }))
-}
-
-/// Scans the dead letters after the job's cursor, and selects those that the next step replays or discards.
-fn scan_dead_letters(
-    read: &dyn StoreReader,
-    key: &JobKey,
-    job: &Job,
-    bounds: StepLimits,
-) -> Result<JobStep, StoreError> {
-    let key_at = |died: Timestamp, cursor: JobCursor| DeadLetterKey {
-        partition: key.partition,
-        tenant: key.tenant,
-        destination: job.destination,
-        died,
-        seq: cursor.seq,
-    };
-    let range = KeyRange {
-        // Start the scan after the job's cursor. Previous steps deleted the dead letters before the cursor, so a scan
-        // that started earlier would waste time on their tombstones (RocksDB's deletion markers).
-        start: successor_key(&key_at(job.cursor.died, job.cursor).encode()),
-        end: Some(prefix(&[
-            &key.partition,
-            &key.tenant,
-            &job.destination,
-            &job.started.plus(pushrail_model::time::Span(1)),
-        ])),
-        direction: Direction::Ascending,
-    };
-    let mut step = JobStep::starting_at(job.cursor);
-    tables::scan(read, range, |letter: DeadLetterKey, row| {
-        if step.is_full(bounds) {
-            return Ok(step.stop_with_rows_remaining());
-        }
-        step.cursor = JobCursor {
-            died: letter.died,
-            seq: letter.seq,
-            ..job.cursor
-        };
-        if job.cause.is_none_or(|cause| cause == row.cause) {
-            step.taken.push(row.delivery);
-        } else {
-            step.passed += 1;
-        }
-        Ok(continue_if(true))
-    })?;
-    Ok(step)
 }
 
 /// Applies the job's action to a delivery. Returns whether the delivery changed.

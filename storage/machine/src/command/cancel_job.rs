@@ -60,7 +60,7 @@ pub(super) fn handle(
         let name = changes::actor_name_or(command.actor.as_ref(), &command.legacy_actor);
         jobs::mark_ended(&mut job, JobState::Cancelled, context.now, name);
         jobs::record_start_or_end(context, &key, &job, command.actor.as_ref(), &command.request_id)?;
-        jobs::put(context, &key, &job);
+        jobs::put(context, &key, &job)?;
     }
     Ok(jobs::job_response(&job))
 }

@@ -65,7 +65,7 @@ pub(super) fn handle(
         let actor = command.actor.as_ref();
         let request_id = &command.request_id;
         jobs::record_pause_or_resume(context, &key, (&before, &job), actor, request_id)?;
-        jobs::put(context, &key, &job);
+        jobs::put(context, &key, &job)?;
     }
     Ok(jobs::job_response(&job))
 }

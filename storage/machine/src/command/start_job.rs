@@ -3,6 +3,7 @@
 //! dead letters have a later timestamp and are not part of the job.
 
 use pushrail_model::change::Actor;
+use pushrail_model::format::FORMAT_V4;
 use pushrail_model::ids::{DestinationId, DestinationNo, EventSeq, TenantId, TenantNo};
 use pushrail_model::job::{Job, JobCursor, JobKind, JobOutcome, JobState, JobWindow, SkipCounts};
 use pushrail_model::limits;
@@ -12,7 +13,7 @@ use pushrail_model::shard::Partition;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::command::advance_job::recovery;
+use crate::command::advance_job::{dead_letters, recovery};
 use crate::context::ApplyContext;
 use crate::jobs;
 use crate::keys::{DestinationCountsKey, DestinationKey, JobKey};
@@ -51,6 +52,8 @@ pub struct StartJob {
     pub refilter: bool,
     /// Whether the job tracks the outcomes of the deliveries that it sends.
     pub follow: bool,
+    /// The number of deliveries in the time range that the job skips because their events are private.
+    pub private_skipped: u64,
 }
 
 message!(
@@ -67,7 +70,8 @@ message!(
         total,
         retransform,
         refilter,
-        follow
+        follow,
+        private_skipped
     }
 );
 
@@ -80,6 +84,11 @@ impl StartJob {
     /// Whether the job needs data format 3.
     pub(super) fn needs_format_v3(&self) -> bool {
         self.refilter || self.follow || matches!(self.kind, JobKind::Recover | JobKind::Backfill)
+    }
+
+    /// Whether the job replays deliveries that it finds in the dead-letter queue.
+    pub(super) fn replays_dead_letters(&self) -> bool {
+        self.window.is_none() && matches!(self.kind, JobKind::Replay | JobKind::Recover)
     }
 
     fn targets_dead_letters(&self) -> bool {
@@ -167,11 +176,19 @@ pub(super) fn handle(context: &mut ApplyContext<'_, '_>, command: &StartJob) -> 
         refilter: command.refilter,
         outcome: command.follow.then(JobOutcome::default),
         skipped: (command.kind == JobKind::Backfill).then(SkipCounts::default),
+        private_skipped: command.private_skipped,
     };
     if job.kind == JobKind::Recover {
         recovery::initialize_recovery_job(context, &key, &mut job)?;
     } else if job.kind == JobKind::Retry && command.follow {
         recovery::track_initial_due_deliveries(context, &key, &mut job)?;
+    }
+    if context.format >= FORMAT_V4 && command.replays_dead_letters() {
+        job.cursor = JobCursor {
+            sorting: true,
+            ..JobCursor::default()
+        };
+        dead_letters::sort_next(context, &key, &mut job, limits::JOB_STEP_READ_MAX)?;
     }
     let actor = command.actor.as_ref();
     let request_id = command.request_id.as_str();
@@ -188,7 +205,7 @@ pub(super) fn handle(context: &mut ApplyContext<'_, '_>, command: &StartJob) -> 
     {
         context.hint_destination_changed(target.queue);
     }
-    jobs::put(context, &key, &job);
+    jobs::put(context, &key, &job)?;
     Ok(jobs::job_response(&job))
 }
 

@@ -1,20 +1,29 @@
 //! Checks that each ordering group has exactly one delivery at its head, which is scheduled or dead, and that the
-//! group's other deliveries wait. Also checks that every waiting delivery belongs to a group.
+//! group's other deliveries wait or are dead letters after the head. Also checks that every waiting delivery belongs to
+//! a group, and that only unfinished jobs have sorted dead letters.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use pushrail_model::delivery::{DeliveryKey, DeliveryState, NEVER};
 use pushrail_model::ids::EventSeq;
 
-use crate::invariants::{InvariantChecker, all_keys, all_rows};
-use crate::keys::{DestinationKey, OrderingGroupKey};
-use crate::store::{StoreError, StoreReader};
+use crate::invariants::{InvariantChecker, all_rows};
+use crate::keys::{DestinationKey, JobKey, OrderingGroupKey, SortedDeadLetterKey, TableKey};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
 
 pub(super) fn check(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
     let mut waiting = BTreeSet::new();
     let mut heads: BTreeMap<OrderingGroupKey, usize> = BTreeMap::new();
-    for row in all_keys::<OrderingGroupKey>(read)? {
+    let mut members = Vec::<OrderingGroupKey>::new();
+    read.scan(OrderingGroupKey::TABLE, KeyRange::prefix(&[]), &mut |key, _| {
+        match SortedDeadLetterKey::decode(key) {
+            Some(row) => check_sorted_dead_letter(check, read, &row)?,
+            None => members.push(tables::decode_key(key)?),
+        }
+        Ok(tables::continue_if(true))
+    })?;
+    for row in members {
         let key = DeliveryKey {
             partition: row.partition,
             tenant: row.tenant,
@@ -38,7 +47,7 @@ pub(super) fn check(check: &mut InvariantChecker, read: &dyn StoreReader) -> Res
         let heads = group.or_default();
         if state == Some(DeliveryState::Scheduled { due: NEVER }) {
             waiting.insert(key);
-        } else {
+        } else if *heads == 0 || !matches!(state, Some(DeliveryState::Dead { .. })) {
             *heads += 1;
         }
     }
@@ -60,5 +69,20 @@ pub(super) fn check(check: &mut InvariantChecker, read: &dyn StoreReader) -> Res
     let never = deliveries.filter(|(_, delivery)| delivery.state == DeliveryState::Scheduled { due: NEVER });
     let never = never.map(|(key, _)| key).collect();
     check.expect_same_keys("waiting deliveries in ordering groups", &never, &waiting);
+    Ok(())
+}
+
+fn check_sorted_dead_letter(
+    check: &mut InvariantChecker,
+    read: &dyn StoreReader,
+    row: &SortedDeadLetterKey,
+) -> Result<(), StoreError> {
+    let key = JobKey {
+        partition: row.partition,
+        tenant: row.tenant,
+        job: row.job,
+    };
+    let is_unfinished = tables::get(read, &key)?.is_some_and(|job| !job.state.is_finished());
+    check.record_violation_unless(is_unfinished, || format!("{row:?} belongs to no unfinished job"));
     Ok(())
 }

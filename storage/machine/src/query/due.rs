@@ -15,6 +15,8 @@ use pushrail_model::time::Timestamp;
 
 use crate::keys::{DestinationKey, DueKey, TableKey, TransformResultKey, prefix};
 use crate::ordering;
+use crate::query::jobs::holding_recovery;
+use crate::replay_order;
 use crate::store::{Direction, KeyRange, StoreError, StoreReader, prefix_end};
 use crate::tables::{self, corrupt_row_error, events};
 use crate::working_keys;
@@ -107,15 +109,30 @@ pub fn newest_unattempted_delivery(
     })?;
     for row in newest {
         let delivery = tables::get(read, &delivery_key(queue, row.1))?;
-        if delivery.is_some_and(|delivery: Delivery| delivery.attempts_made == 0) {
+        if delivery.is_some_and(|delivery: Delivery| delivery.attempts_made == 0)
+            && !is_held_by_recovery(read, queue, row.1)?
+        {
             return Ok(Some(row));
         }
     }
     Ok(None)
 }
 
+/// Whether a delivery must not be sent yet because it waits for a recovery; see [`holding_recovery`].
+pub fn is_held_by_recovery(
+    read: &dyn StoreReader,
+    queue: QueueKey,
+    seq: EventSeq,
+) -> Result<bool, StoreError> {
+    let key = delivery_key(queue, seq);
+    let Some(delivery) = tables::get(read, &key)? else {
+        return Ok(false);
+    };
+    Ok(holding_recovery(read, &key, &delivery)?.is_some())
+}
+
 /// Returns the events of up to `limit` open deliveries in an ordering group, in order. The list starts after the event
-/// `after`, or at the start of the group if `after` is `None`.
+/// `after`, or at the start of the group if `after` is `None`. It ends before the deliveries that a recovery holds.
 pub fn ordering_group_members(
     read: &dyn StoreReader,
     queue: QueueKey,
@@ -125,7 +142,8 @@ pub fn ordering_group_members(
 ) -> Result<Vec<EventSeq>, StoreError> {
     let from = delivery_key(queue, after.unwrap_or(EventSeq::ZERO));
     let mut members = ordering::list_members(read, &from, group, limit.saturating_add(1))?;
-    members.retain(|seq| Some(*seq) != after);
+    let hold = replay_order::find_hold(read, &from, group)?;
+    members.retain(|seq| Some(*seq) != after && hold.is_none_or(|(held_after, _)| *seq <= held_after));
     members.truncate(limit);
     Ok(members)
 }

@@ -1,5 +1,6 @@
 //! Queries for a tenant's jobs, and for the running jobs that the leader advances.
 
+use pushrail_model::delivery::{Delivery, DeliveryKey};
 use pushrail_model::ids::{JobNo, TenantNo};
 use pushrail_model::job::Job;
 use pushrail_model::shard::Partition;
@@ -7,6 +8,7 @@ use pushrail_model::shard::Partition;
 use crate::jobs;
 use crate::keys::{JobKey, RunningJobKey, TableKey as _};
 use crate::query::page::successor_key;
+use crate::replay_order;
 use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::{self, continue_if};
 
@@ -29,6 +31,20 @@ pub fn job(
 pub fn list(read: &dyn StoreReader, partition: Partition, tenant: TenantNo) -> Result<Vec<Job>, StoreError> {
     let all = jobs::list_for_tenant(read, partition, tenant)?;
     Ok(all.into_iter().rev().map(|(_, job)| job).collect())
+}
+
+/// Returns the recovery that a scheduled delivery waits for, because that job may still have to replay an earlier event
+/// with the same ordering key.
+pub fn holding_recovery(
+    read: &dyn StoreReader,
+    key: &DeliveryKey,
+    delivery: &Delivery,
+) -> Result<Option<JobNo>, StoreError> {
+    let Some(group) = delivery.order_group else {
+        return Ok(None);
+    };
+    let hold = replay_order::find_hold(read, key, group)?;
+    Ok(hold.and_then(|(after, job)| (after < key.seq).then_some(job)))
 }
 
 /// Identifies a job across tenants.

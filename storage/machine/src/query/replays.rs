@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState};
+use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, PayloadState};
 use pushrail_model::destination::Destination;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
@@ -51,10 +51,12 @@ pub struct DeliveryCountsByState {
     pub discarded: u64,
     /// Deliveries that the replay would send.
     pub to_replay: u64,
+    /// Deliveries that the replay would send if their events were not private.
+    pub private_skipped: u64,
 }
 
 impl DeliveryCountsByState {
-    fn add(&mut self, delivery: &Delivery, window: &JobWindow) {
+    fn add(&mut self, mut delivery: Delivery, window: &JobWindow) {
         match delivery.state {
             DeliveryState::Scheduled { .. } => self.scheduled += 1,
             DeliveryState::Delivered { .. } => self.delivered += 1,
@@ -63,7 +65,12 @@ impl DeliveryCountsByState {
             DeliveryState::Discarded { .. } => self.discarded += 1,
             DeliveryState::Cancelled { .. } => {}
         }
-        self.to_replay += u64::from(replay_selects_delivery(window, delivery));
+        if replay_selects_delivery(window, &delivery) {
+            self.to_replay += 1;
+        } else if delivery.content == PayloadState::Sealed {
+            delivery.content = PayloadState::Plain;
+            self.private_skipped += u64::from(replay_selects_delivery(window, &delivery));
+        }
     }
 }
 
@@ -213,7 +220,7 @@ impl DeliveryCounter<'_> {
             self.last = Some(key);
             let part = self.starts.partition_point(|start| *start <= key.seq);
             if let Some(part) = self.parts.get_mut(part.saturating_sub(1)) {
-                part.counts.add(&row, &self.window);
+                part.counts.add(row, &self.window);
             }
             Ok(continue_if(true))
         })?;

@@ -53,6 +53,7 @@ pub(crate) fn start_job_command(tenant: &str, kind: JobKind, destination: &str) 
         retransform: false,
         refilter: false,
         follow: true,
+        private_skipped: 0,
     }
 }
 

@@ -15,7 +15,7 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 use crate::samples;
 use crate::test_machine::TestMachine;
 
-fn machine_with_destination(hold_behind_dead: bool) -> TestMachine {
+pub(crate) fn machine_with_destination(hold_behind_dead: bool) -> TestMachine {
     let mut machine = TestMachine::new();
     machine.run(samples::tenant("acme", "r1"));
     let mut destination = samples::destination("acme", "hook", "r2");
@@ -33,7 +33,7 @@ fn tenant(machine: &TestMachine) -> Tenant {
 }
 
 /// Publishes one event for each ordering key in `keys`, in a single command.
-fn publish(machine: &mut TestMachine, keys: &[&str]) -> Vec<DeliveryKey> {
+pub(crate) fn publish(machine: &mut TestMachine, keys: &[&str]) -> Vec<DeliveryKey> {
     let tenant = tenant(machine);
     let known = machine.events.len();
     let events: Vec<_> = keys
@@ -57,16 +57,16 @@ fn publish(machine: &mut TestMachine, keys: &[&str]) -> Vec<DeliveryKey> {
     published.collect()
 }
 
-fn delivery_state(machine: &TestMachine, key: &DeliveryKey) -> DeliveryState {
+pub(crate) fn delivery_state(machine: &TestMachine, key: &DeliveryKey) -> DeliveryState {
     let delivery = query::delivery::delivery(&machine.store, key).unwrap();
     delivery.unwrap().state
 }
 
-fn is_blocked(machine: &TestMachine, key: &DeliveryKey) -> bool {
+pub(crate) fn is_blocked(machine: &TestMachine, key: &DeliveryKey) -> bool {
     delivery_state(machine, key) == DeliveryState::Scheduled { due: NEVER }
 }
 
-fn deliver(machine: &mut TestMachine, key: &DeliveryKey) {
+pub(crate) fn deliver(machine: &mut TestMachine, key: &DeliveryKey) {
     let attempt = samples::attempt(
         &machine.store,
         *key,
@@ -77,7 +77,7 @@ fn deliver(machine: &mut TestMachine, key: &DeliveryKey) {
     machine.run(samples::record_attempts(vec![attempt]));
 }
 
-fn fail_permanently(machine: &mut TestMachine, key: &DeliveryKey) {
+pub(crate) fn fail_permanently(machine: &mut TestMachine, key: &DeliveryKey) {
     let rejected = samples::failed_outcome(FailureClass::Permanent, Cause::Rejected);
     let verdict = Verdict::DeadLetter(DeathReason::Permanent);
     let attempt = samples::attempt(&machine.store, *key, machine.time, rejected, verdict);

@@ -429,6 +429,7 @@ fn running_jobs_are_listed_round_robin() {
                 retransform: false,
                 refilter: false,
                 follow: false,
+                private_skipped: 0,
             };
             machine.run(Command::StartJob(job));
             started += 1;

@@ -130,6 +130,7 @@ fn one_step_skips_ahead_to_failed_delivery() {
         retransform: false,
         refilter: false,
         follow: false,
+        private_skipped: 0,
     }));
     let job = query::jobs::job(&machine.store, tenant_key.0, tenant_key.1, JobNo(1))
         .unwrap()

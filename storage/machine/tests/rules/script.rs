@@ -456,6 +456,7 @@ impl ScenarioRunner {
             retransform: false,
             refilter: false,
             follow: false,
+            private_skipped: 0,
         })
     }
 

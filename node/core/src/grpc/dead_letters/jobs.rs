@@ -72,6 +72,7 @@ pub(in crate::grpc) async fn start(
         retransform: request.retransform,
         refilter: request.refilter,
         follow: false,
+        private_skipped: 0,
     };
     let (job, token) = operations.start_job(command, deadline).await?;
     Ok(StartDeadLetterJobResponse {
@@ -280,6 +281,7 @@ pub(in crate::grpc) fn job_to_proto(tenant: &TenantId, named: &JobWithDestinatio
             untracked: outcome.untracked,
         }),
         skipped: job.skipped.map(skipped_counts_to_proto),
+        private_skipped: job.private_skipped,
     }
 }
 

@@ -140,6 +140,7 @@ pub(super) async fn start(
         retransform: false,
         refilter: false,
         follow: true,
+        private_skipped: 0,
     };
     let (job, token) = operations.start_job(command, deadline).await?;
     Ok(BackfillDeliveriesResponse {

@@ -77,6 +77,7 @@ pub(super) async fn start(
         retransform: request.retransform,
         refilter: request.refilter,
         follow: true,
+        private_skipped: 0,
     };
     // Order: start the job before resuming the destination. If the job is rejected, nothing has changed. The job's
     // outcome also includes the deliveries that are sent as soon as the destination is resumed.

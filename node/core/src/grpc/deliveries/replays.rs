@@ -126,7 +126,11 @@ pub(super) async fn start(
         include_cancelled: request.retransform && !request.failed_only,
         include_excluded: request.refilter && !request.failed_only,
     };
-    let (window, total) = {
+    let CountedWindow {
+        window,
+        total,
+        private_skipped,
+    } = {
         let destination = destination.clone();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             time_range_to_log_positions(view, tenant, destination.as_ref(), filter)
@@ -150,6 +154,7 @@ pub(super) async fn start(
         rate,
         total,
         follow: false,
+        private_skipped,
     };
     let (job, token) = operations.start_job(command, deadline).await?;
     Ok(ReplayDeliveriesResponse {
@@ -192,6 +197,7 @@ pub(super) async fn start_retry_all_job(
         retransform: false,
         refilter: false,
         follow: false,
+        private_skipped: 0,
     };
     let (job, token) = operations.start_job(command, deadline).await?;
     Ok(RetryAllDeliveriesResponse {
@@ -248,7 +254,11 @@ pub(super) fn destination_not_found(id: &str) -> ApiError {
     }
 }
 
-type WindowAndTotal = (JobWindow, Option<u64>);
+struct CountedWindow {
+    window: JobWindow,
+    total: Option<u64>,
+    private_skipped: u64,
+}
 
 /// Returns the log positions at which a time range starts and ends. Also returns the number of deliveries in the range,
 /// unless there are too many to count at once.
@@ -257,7 +267,7 @@ fn time_range_to_log_positions(
     tenant: &Tenant,
     destination: Option<&DestinationId>,
     filter: ReplaySelection,
-) -> Result<Option<WindowAndTotal>, StoreError> {
+) -> Result<Option<CountedWindow>, StoreError> {
     let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
     let Some(number) = find_destination_number(view, tenant, destination)? else {
         return Ok(None);
@@ -266,7 +276,11 @@ fn time_range_to_log_positions(
     let counted =
         replays::count_deliveries(view, tenant_key, number, filter, 1, None, limits::COUNT_READS_MAX)?;
     let total = counted.parts.iter().map(|part| part.counts.to_replay).sum();
-    Ok(Some((window, counted.next.is_none().then_some(total))))
+    Ok(Some(CountedWindow {
+        window,
+        total: counted.next.is_none().then_some(total),
+        private_skipped: counted.parts.iter().map(|part| part.counts.private_skipped).sum(),
+    }))
 }
 
 /// Counts the deliveries that are waiting for a retry. Returns `None` if this node does not know the destination, or if
@@ -297,5 +311,6 @@ fn interval_counts_to_proto(part: &IntervalCounts) -> ReplayPart {
         expired: counts.expired,
         scheduled: counts.scheduled,
         discarded: counts.discarded,
+        private_skipped: counts.private_skipped,
     }
 }

@@ -2,12 +2,13 @@
 //! waiting deliveries are scanned first, so that the scan does not encounter dead letters that the job itself has
 //! replayed.
 
-use pushrail_model::delivery::{DeliveryKey, NEVER};
+use pushrail_model::delivery::{DeliveryKey, DeliveryState, NEVER};
 use pushrail_model::job::{Job, JobCursor, JobKind};
 use pushrail_model::limits;
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::command::advance_job::step::JobStep;
+use crate::command::advance_job::waiting::was_awaiting_retry_before;
 use crate::command::start_replay::{clear_transform_result, set_refilter_for_next_run};
 use crate::context::ApplyContext;
 use crate::job_outcome;
@@ -114,6 +115,12 @@ fn track_first_queued_deliveries(
             && let Some(mut delivery) = tables::get(context.txn, &key)?
             && delivery.tracked_by.is_none_or(|by| by.job < job.number)
         {
+            // A delivery that gave way to an earlier event while it waited for a retry is left to the job's steps.
+            if delivery.state == (DeliveryState::Scheduled { due: NEVER })
+                && was_awaiting_retry_before(&delivery, job.started)
+            {
+                continue;
+            }
             if job.retransform {
                 clear_transform_result(&mut delivery);
             }
@@ -129,7 +136,7 @@ fn track_first_queued_deliveries(
 }
 
 /// Returns the time before which a delivery counts as already due for this job.
-fn due_cutoff(job: &Job) -> Timestamp {
+pub(super) fn due_cutoff(job: &Job) -> Timestamp {
     let margin = if job.kind == JobKind::Recover {
         limits::RECOVERY_DUE_WITHIN
     } else {

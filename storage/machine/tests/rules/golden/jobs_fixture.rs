@@ -70,6 +70,7 @@ pub(super) fn build_jobs_machine(add_actor: impl Fn(Command) -> Command) -> Test
             retransform: false,
             refilter: false,
             follow: false,
+            private_skipped: 0,
         })));
     }
     for (job, taken_max) in [(1, 1), (2, 1), (4, 0)] {

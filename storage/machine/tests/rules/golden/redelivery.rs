@@ -41,6 +41,7 @@ fn start_job_command(
         retransform: false,
         refilter: false,
         follow: false,
+        private_skipped: 0,
     })
 }
 

@@ -389,6 +389,7 @@ impl CommandGenerator {
             retransform: false,
             refilter: false,
             follow: false,
+            private_skipped: 0,
         };
         self.push_with_actor(Command::StartJob(command), op);
     }

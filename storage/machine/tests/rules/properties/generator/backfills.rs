@@ -2,7 +2,7 @@
 
 use pushrail_machine::command::{Command, RaiseFormat, StartJob};
 use pushrail_machine::{ApplyResult, query};
-use pushrail_model::format::FORMAT_V3;
+use pushrail_model::format::{FORMAT_V3, FORMAT_V4};
 use pushrail_model::job::JobKind;
 
 use crate::backfill::{next_step_command, start_job_command};
@@ -10,13 +10,14 @@ use crate::properties::generator::{CommandGenerator, DESTINATIONS, RandomOp, TEN
 use crate::test_machine::TestMachine;
 use crate::{samples, upkeep};
 
-/// Like `generator::run_ops`, but uses data format 3, and inserts one of this module's operations after every second
-/// operation.
+/// Like `generator::run_ops`, but uses data format 3 or 4, and inserts one of this module's operations after every
+/// second operation.
 pub(crate) fn run_ops(ops: &[RandomOp]) -> (TestMachine, Vec<ApplyResult>) {
     let mut generator = CommandGenerator::new();
+    let format = [FORMAT_V3, FORMAT_V4][ops.len() % 2];
     generator
         .gathered
-        .push(Command::RaiseFormat(RaiseFormat { format: FORMAT_V3 }));
+        .push(Command::RaiseFormat(RaiseFormat { format }));
     for tenant in &TENANTS[..2] {
         generator
             .gathered
