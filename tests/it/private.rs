@@ -92,6 +92,11 @@ async fn private_payload_is_never_stored_in_plaintext() {
         .map(|request| request.body)
         .collect();
     assert_eq!(bodies, [payload.as_str(); 4]);
+    let exported = terminal.run_ok("pushrail attempts export --payloads");
+    assert!(
+        exported.contains(r#""sent_sealed":true"#) && !exported.contains(MARKER),
+        "{exported}"
+    );
     assert_eq!(
         terminal.run_ok(&format!(
             "pushrail events get {event} --payload | age -d -i me.key"

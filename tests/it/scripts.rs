@@ -104,6 +104,22 @@ async fn retries_and_replays_reuse_transform_output() {
     let bodies: Vec<&[u8]> = requests.iter().map(|request| request.body.as_ref()).collect();
     assert_eq!(bodies[1..], [bodies[0], bodies[0], br#"{"order":7}"#]);
     assert_contains(&terminal.run_ok("pushrail changes list"), "retransformed");
+    let exported = |flag: &str| -> Vec<serde_json::Value> {
+        let lines = terminal.run_ok(&format!("pushrail attempts export {flag}"));
+        let attempts = lines
+            .lines()
+            .map(|line| line.parse::<serde_json::Value>().unwrap());
+        attempts
+            .map(|attempt| attempt["sent_payload"]["text"].clone())
+            .collect()
+    };
+    let sent: Vec<_> = bodies.iter().map(|body| str::from_utf8(body).unwrap()).collect();
+    assert_eq!(exported("--payloads"), sent);
+    assert!(exported("").iter().all(serde_json::Value::is_null));
+    assert_contains(
+        &terminal.run_expecting_code(0, "pushrail events list 4242"),
+        "payloads are not searched",
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -145,6 +161,10 @@ async fn handler_can_modify_or_cancel_request() {
         ("PUT", "/acme/hook/7")
     );
     assert_eq!(request.headers["x-type"], "hook.made");
+    assert_eq!(
+        terminal.run_ok("pushrail events list --outcome cancelled -o name"),
+        events[1]
+    );
     terminal.run_ok("pushrail destinations update hook --no-transform");
     assert_contains(
         &terminal.run_failing(&format!("pushrail events replay {}", events[1])),

@@ -2,6 +2,8 @@
 
 mod replay;
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use clap::{Args, Subcommand};
 use pushrail_api::v1::{Event, EventOutcome, ExplainEventRequest, GetEventRequest, ListEventsRequest};
 use serde_json::Value;
@@ -110,7 +112,7 @@ pub(crate) struct OptionalTenantFlag {
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
     /// What to search for: the value of any attribute (4711, ann@example.com), an idempotency key, an ordering key, an
-    /// event type, NAME=VALUE, or an ID
+    /// event type, NAME=VALUE, or an ID. Payloads are not searched
     #[arg(value_parser = parse_non_empty)]
     query: Option<String>,
     #[command(flatten)]
@@ -127,8 +129,8 @@ pub(crate) struct ListArgs {
     /// Only events that no route matched
     #[arg(long)]
     unrouted: bool,
-    /// Only events with this outcome. An event counts as `failed` if any of its deliveries failed, and as `waiting` if
-    /// any of them is waiting
+    /// Only events with this outcome. An event counts as `failed`, `waiting` or `cancelled` if any of its deliveries
+    /// has that outcome
     #[arg(long, value_parser = event_outcome())]
     outcome: Option<EventOutcome>,
     /// Only events that were accepted after the event with this ID
@@ -188,6 +190,7 @@ async fn list(session: &Session, list: ListArgs) -> Result<(), CliError> {
             return Err(CliError::new("list events", reason));
         }
     }
+    let has_matches = &AtomicBool::new(false);
     let page = |page_size, page_token| {
         let page = Box::pin(session.client.list_events(ListEventsRequest {
             page_size,
@@ -196,6 +199,7 @@ async fn list(session: &Session, list: ListArgs) -> Result<(), CliError> {
         }));
         async move {
             page.await.inspect(|page| {
+                has_matches.fetch_or(!page.events.is_empty(), Ordering::Relaxed);
                 if !page.indexed_queries.is_empty() {
                     session.warn(&format!(
                         "this search scans all events; to use the faster index instead, search for {}",
@@ -207,7 +211,12 @@ async fn list(session: &Session, list: ListArgs) -> Result<(), CliError> {
     };
     session
         .list_and_print(&list.pages, || "list events".to_owned(), page)
-        .await
+        .await?;
+    if !request.query.is_empty() && !has_matches.load(Ordering::Relaxed) {
+        session
+            .print_note("payloads are not searched; to find events by a value, publish it as an attribute");
+    }
+    Ok(())
 }
 
 impl Resource for Event {

@@ -63,6 +63,13 @@ pub(crate) struct ExportFlags {
     bom: bool,
 }
 
+impl ExportFlags {
+    /// Whether the export is written as CSV.
+    pub(crate) fn is_csv(&self) -> bool {
+        self.format == ExportFormat::Csv
+    }
+}
+
 /// A row of an export.
 pub(crate) trait ExportRow {
     /// The CSV column headings.

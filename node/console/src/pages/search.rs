@@ -34,11 +34,12 @@ const COLUMNS: &[(&str, &str)] = &[
     ("ID", "id soft wide"),
 ];
 /// The values and labels of the outcome filter.
-const OUTCOMES: [(&str, &str); 5] = [
+const OUTCOMES: [(&str, &str); 6] = [
     ("", "Any outcome"),
     ("delivered", "Delivered"),
     ("waiting", "Waiting"),
     ("failed", "Failed"),
+    ("cancelled", "Cancelled"),
     ("unrouted", "No matching route"),
 ];
 /// The values and labels of the time filter. Each value is the length of a period that ends now.
@@ -58,7 +59,7 @@ type SelectOption = (&'static str, &'static str, bool);
 struct EventsPage<'a> {
     params: &'a Params,
     /// The name, label and options of each drop-down list.
-    selects: [(&'static str, &'static str, [SelectOption; 5]); 2],
+    selects: [(&'static str, &'static str, Vec<SelectOption>); 2],
     /// Why the search was rejected. Empty if it ran.
     problem: String,
     /// How far back in time the scan got, if it stopped before the page was full.
@@ -90,21 +91,24 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
         ),
         Some(_) | None if filters.iter().any(|name| params.has(name)) => table.with_empty_message(
             "No events match. Search for an attribute value such as an order number or an email address, an \
-             event type such as order.*, or an event ID. Payloads are not searched.",
+             event type such as order.*, or an event ID.",
         ),
         Some(_) | None => table
             .with_empty_message("Events appear here once they are published.")
             .with_command_when_empty(events::example_publish_command(request)),
     };
-    let select = |name: &'static str, label: &'static str, options: [(&'static str, &'static str); 5]| {
-        let options = options.map(|(value, text)| (value, text, value == params.get(name)));
-        (name, label, options)
+    let select = |name: &'static str, label: &'static str, options: &[(&'static str, &'static str)]| {
+        let options = options
+            .iter()
+            .copied()
+            .map(|(value, text)| (value, text, value == params.get(name)));
+        (name, label, options.collect())
     };
     let page = EventsPage {
         params: &params,
         selects: [
-            select("outcome", "Outcome", OUTCOMES),
-            select("range", "Time", RANGES),
+            select("outcome", "Outcome", &OUTCOMES),
+            select("range", "Time", &RANGES),
         ],
         problem,
         searched_to: found.searched_to.map(|time| TimeElement::new(Some(time))),
@@ -229,7 +233,7 @@ fn build_request(params: &mut Params) -> Result<ListEventsRequest, Status> {
     let outcome = outcome.ok_or_else(|| {
         invalid_field_error(
             "outcome",
-            "must be `delivered`, `waiting`, `failed` or `unrouted`",
+            "must be `delivered`, `waiting`, `failed`, `cancelled` or `unrouted`",
         )
     })?;
     let since = parse_datetime(params, "since")?;
@@ -275,7 +279,7 @@ fn event_row(request: &ConsoleRequest, event: &Event) -> Row {
         .collect();
     Row::new([
         Cell::time(event.accepted),
-        Cell::link(&event.event_type, request.object_url("events", &event.event)),
+        Cell::event_link(&event.event_type, request.object_url("events", &event.event)),
         Cell::Text(display::format_body(attributes.join(", ").as_bytes(), 120)),
         Cell::text(&event.event),
     ])

@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use pushrail_api::v1::attempts_server;
 use pushrail_api::v1::{Attempt, AttemptOutcome, ListAttemptsRequest, ListAttemptsResponse};
 use pushrail_machine::query::attempts::{self, OutcomeKind};
+use pushrail_machine::query::page::{Page, PageBudget};
 use pushrail_machine::query::{config, delivery, event};
 use pushrail_machine::store::{Direction, StoreError, StoreReader};
 use pushrail_model::attempt::AttemptRecord;
@@ -55,6 +56,7 @@ struct AttemptsQuery {
     destination: Option<DestinationId>,
     filter: attempts::AttemptFilter,
     direction: Direction,
+    include_payloads: bool,
 }
 
 /// The result of a query.
@@ -86,6 +88,7 @@ impl AttemptsService {
         let (attempts, next, reached) = queried.value.into_page(&request)?;
         Ok(ListAttemptsResponse {
             attempts,
+            supports_payloads: true,
             searched_to: reached.and_then(convert::moment),
             next_page_token: page_request.next_token(next.as_deref()),
             applied: queried.token.to_string(),
@@ -160,6 +163,7 @@ impl AttemptsQuery {
                 until,
             },
             direction: filter::parse_direction(request.order)?,
+            include_payloads: request.payloads,
         })
     }
 
@@ -206,7 +210,7 @@ impl AttemptsQuery {
             };
             return self.find_for_tenant(view, tenant, &filter, rows, after);
         };
-        let page = read_page(rows, after, estimate_size, |from, budget| {
+        let page = self.read_records(view, rows, after, |from, budget| {
             attempts::list_for_event(view, &event, filter, self.direction, from, budget)
         })?;
         Ok(AttemptsQueryResult::Page {
@@ -225,7 +229,7 @@ impl AttemptsQuery {
         after: Option<&[u8]>,
     ) -> Result<AttemptsQueryResult, StoreError> {
         let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
-        let page = read_page(rows, after, estimate_size, |from, budget| {
+        let page = self.read_records(view, rows, after, |from, budget| {
             attempts::list(view, tenant_key, filter, self.direction, from, budget)
         })?;
         Ok(AttemptsQueryResult::Page {
@@ -237,10 +241,42 @@ impl AttemptsQuery {
             next: page.next,
         })
     }
+
+    /// Reads a page of attempts, with the results of their transforms if the request asks for them.
+    fn read_records(
+        &self,
+        view: &dyn StoreReader,
+        rows: usize,
+        after: Option<&[u8]>,
+        mut read_chunk: impl FnMut(Option<&[u8]>, &mut PageBudget) -> Result<Page<AttemptRecord>, StoreError>,
+    ) -> Result<Page<AttemptRecord>, StoreError> {
+        if !self.include_payloads {
+            return read_page(rows, after, estimate_size, read_chunk);
+        }
+        read_page(rows, after, estimate_size, |from, budget| {
+            // A few payloads can fill a page, so its size is checked after each attempt.
+            budget.rows = 1;
+            let mut chunk = read_chunk(from, budget)?;
+            for AttemptRecord { attempt, .. } in &mut chunk.rows {
+                if let Some(by) = &attempt.transformed_by {
+                    attempt.transformed = delivery::transform_result(view, &attempt.delivery, by)?;
+                }
+            }
+            Ok(chunk)
+        })
+    }
 }
 
 fn estimate_size(record: &AttemptRecord) -> usize {
-    record.attempt.observed.excerpt.len() + record.attempt.observed.detail.len() + 512
+    let sent = record
+        .attempt
+        .transformed
+        .iter()
+        .flat_map(|sent| [&sent.body, &sent.request]);
+    let sent_bytes: usize = sent
+        .map(|part| part.bytes.len().max(part.plain_bytes as usize))
+        .sum();
+    sent_bytes + record.attempt.observed.excerpt.len() + record.attempt.observed.detail.len() + 512
 }
 
 /// Converts attempt records to API messages with public ids. Each delivery and destination is looked up only once.

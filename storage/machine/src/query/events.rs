@@ -56,6 +56,8 @@ pub enum CombinedOutcome {
     Waiting,
     /// At least one delivery is dead, has expired or was discarded.
     Failed,
+    /// At least one delivery was cancelled.
+    Cancelled,
 }
 
 impl CombinedOutcome {
@@ -77,6 +79,7 @@ impl CombinedOutcome {
                     | DeliveryState::Expired { .. }
                     | DeliveryState::Discarded { .. },
                 ) => Self::Failed,
+                Some(DeliveryState::Cancelled { .. }) if self == Self::Cancelled => Self::Cancelled,
                 Some(DeliveryState::Cancelled { .. }) | None => continue,
             };
             if found == Self::Delivered {

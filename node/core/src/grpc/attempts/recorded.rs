@@ -18,10 +18,7 @@ use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::convert;
-use crate::grpc::attempts::{
-    AttemptsQuery, AttemptsQueryResult, estimate_size, parse_page_request, records_to_proto,
-};
-use crate::grpc::page::read_page;
+use crate::grpc::attempts::{AttemptsQuery, AttemptsQueryResult, parse_page_request, records_to_proto};
 use crate::operations::error::ApiError;
 use crate::operations::parse;
 use crate::operations::{ApiOperations, long_poll};
@@ -100,6 +97,7 @@ pub(super) async fn list_or_wait_for_attempts(
             return Ok(ListAttemptsResponse {
                 attempts,
                 searched_to: None,
+                supports_payloads: true,
                 next_page_token: page_request.next_token(next.as_deref()),
                 applied: queried.token.to_string(),
                 age: queried.age.and_then(convert::length),
@@ -143,7 +141,7 @@ fn find_page(
         filter.event = Some(id.seq);
     }
     let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
-    let page = read_page(rows, after, estimate_size, |from, budget| {
+    let page = query.read_records(view, rows, after, |from, budget| {
         recorded::list_attempts_in_recording_order(view, tenant_key, &filter, from, budget)
     })?;
     Ok(AttemptsQueryResult::Page {

@@ -168,6 +168,7 @@ fn parse_outcome(number: i32) -> Result<Option<CombinedOutcome>, ApiError> {
         Ok(v1::EventOutcome::Delivered) => Ok(Some(CombinedOutcome::Delivered)),
         Ok(v1::EventOutcome::Waiting) => Ok(Some(CombinedOutcome::Waiting)),
         Ok(v1::EventOutcome::Failed) => Ok(Some(CombinedOutcome::Failed)),
+        Ok(v1::EventOutcome::Cancelled) => Ok(Some(CombinedOutcome::Cancelled)),
         Err(_) => Err(ApiError::invalid(
             "outcome",
             format!("{number} is not a valid outcome"),
