@@ -87,7 +87,7 @@ async fn notices_follow_outage_from_test_event_to_recovery() {
         .await
         .unwrap();
     let terminal = CliTerminal::new(&mut env);
-    let health = || terminal.run_json("pushrail destinations get hook")["health"].clone();
+    let health = || terminal.run_json("pushrail destinations get hook")["destination"]["health"].clone();
     let count = |name: &str| {
         let list = format!("pushrail events list --type pushrail.destination.{name} --since 30d -o name");
         terminal.run_ok(&list).lines().count()

@@ -3,8 +3,7 @@
 //!
 //! Invariant: a test is not recorded, retried or counted as a delivery, and its result never contains the credential.
 //!
-//! A successful test ends the backoff between the single-event probes that are sent to a failing destination, and
-//! clears the failures from its health.
+//! A successful test ends the backoff from a failing destination, and clears the failures from its health.
 
 mod draft;
 
