@@ -1,9 +1,12 @@
 //! Erases an event's payload and everything that may quote it: transform results and receivers' responses. The event's
 //! open deliveries are discarded, and the metadata of its attempts is kept.
 
-use pushrail_model::attempt::Attempt;
+use std::collections::{BTreeSet, VecDeque};
+
+use pushrail_model::attempt::{Attempt, AttemptRecord};
 use pushrail_model::delivery::{DeliveryKey, PayloadState};
 use pushrail_model::event::Event;
+use pushrail_model::limits;
 
 use crate::context::ApplyContext;
 use crate::erasure::{self, ErasureKind};
@@ -12,6 +15,10 @@ use crate::lifecycle;
 use crate::query::{self, attempts};
 use crate::store::{KeyRange, StoreError, Table};
 use crate::tables::{self, events};
+
+/// The number of a delivery's latest attempts whose responses are erased with its event. Replays can add attempts
+/// without limit, and one command must not hold up the log.
+const ERASED_ATTEMPTS_MAX: usize = 10_000;
 
 /// Erases an event's payload and discards its open deliveries. Returns the number of discarded deliveries.
 pub(crate) fn erase_payload(
@@ -40,12 +47,17 @@ pub(crate) fn erase_payload(
 /// also erases the response that it shares with the batch's other events.
 pub(crate) fn erase_responses(
     context: &mut ApplyContext<'_, '_>,
+    event: &Event,
     key: &DeliveryKey,
 ) -> Result<(), StoreError> {
-    for attempt in erase_own_responses(context, key)? {
-        erase_batch_responses(context, &attempt)?;
+    let erased = erase_own_responses(context, key)?;
+    if let Some(last_day) = erased.unknown_until_day {
+        for day in event.accepted.day()..=last_day {
+            let records = prefix(&[&day, &key.partition, &key.tenant, &key.destination]);
+            erasure::mark_erased(context, Table::Attempts, KeyRange::prefix(&records));
+        }
     }
-    Ok(())
+    erase_batch_responses(context, &erased.attempts)
 }
 
 /// Handles an attempt that was in flight when its event's payload was erased. Returns a copy of the attempt without the
@@ -59,61 +71,83 @@ pub(crate) fn redact_in_flight_attempt(
         ..attempt.clone()
     };
     clear_responses(&mut attempt);
-    erase_batch_responses(context, &attempt)?;
+    erase_batch_responses(context, std::slice::from_ref(&attempt))?;
     erasure::record_erasure(context, ErasureKind::Payloads);
     Ok(attempt)
 }
 
-/// Erases the receiver's response from the attempt record at `key`. Returns the attempt without its response, or `None`
+/// Erases the receiver's response from the attempt record at `key`. Returns the record without its response, or `None`
 /// if there is no such record.
 pub(crate) fn erase_recorded_response(
     context: &mut ApplyContext<'_, '_>,
     key: &AttemptKey,
-) -> Result<Option<Attempt>, StoreError> {
+) -> Result<Option<AttemptRecord>, StoreError> {
     let Some(mut record) = tables::get(context.txn, key)? else {
         return Ok(None);
     };
     if clear_responses(&mut record.attempt) {
         tables::put(context.txn, key, &record);
     }
-    Ok(Some(record.attempt))
+    Ok(Some(record))
+}
+
+/// The result of erasing the responses in one delivery's attempt records.
+#[derive(Default)]
+struct ErasedResponses {
+    attempts: Vec<Attempt>,
+    /// The day of the latest expired record that may have referred to older ones. Those may still be on disk.
+    unknown_until_day: Option<u32>,
 }
 
 fn erase_own_responses(
     context: &mut ApplyContext<'_, '_>,
     key: &DeliveryKey,
-) -> Result<Vec<Attempt>, StoreError> {
+) -> Result<ErasedResponses, StoreError> {
     let marks = tables::get(context.txn, key)?.map(|delivery| delivery.marks);
-    let mut erased = Vec::new();
-    for mark in marks.unwrap_or_default() {
+    let mut marks = VecDeque::from(marks.unwrap_or_default());
+    let is_list_full = marks.len() >= limits::ATTEMPT_MARKS_MAX;
+    let mut erased = ErasedResponses::default();
+    while erased.attempts.len() < ERASED_ATTEMPTS_MAX
+        && let Some(mark) = marks.pop_back()
+    {
         let key = attempts::attempt_key(key, &mark);
         mark_request(context, &key);
-        erased.extend(erase_recorded_response(context, &key)?);
+        if let Some(record) = erase_recorded_response(context, &key)? {
+            if let Some(displaced) = record.displaced {
+                marks.push_front(displaced);
+            }
+            erased.attempts.push(record.attempt);
+        } else if is_list_full {
+            erased.unknown_until_day = erased.unknown_until_day.max(Some(key.day));
+        }
     }
     Ok(erased)
 }
 
-/// Erases the responses to the batch requests that this attempt was part of. Such a response is stored only in the
-/// attempt record of the batch's first event, but it may quote any event in the batch.
-fn erase_batch_responses(context: &mut ApplyContext<'_, '_>, attempt: &Attempt) -> Result<(), StoreError> {
-    if let Some(exchange) = attempt.exchange {
-        let first = AttemptKey {
-            seq: exchange.first,
-            run: exchange.run,
-            number: exchange.number,
-            ..AttemptKey::for_attempt(attempt)
-        };
-        mark_request(context, &first);
-        erase_recorded_response(context, &first)?;
-    }
-    for rejection in &attempt.rejections {
-        erase_own_responses(
-            context,
-            &DeliveryKey {
-                seq: rejection.first,
-                ..attempt.delivery
-            },
-        )?;
+/// Erases the responses to the batch requests that these attempts of one delivery were part of. Such a response is
+/// stored only in the attempt record of the batch's first event, but it may quote any event in the batch.
+fn erase_batch_responses(context: &mut ApplyContext<'_, '_>, attempts: &[Attempt]) -> Result<(), StoreError> {
+    let mut visited = BTreeSet::new();
+    for attempt in attempts {
+        if let Some(exchange) = attempt.exchange {
+            let first = AttemptKey {
+                seq: exchange.first,
+                run: exchange.run,
+                number: exchange.number,
+                ..AttemptKey::for_attempt(attempt)
+            };
+            mark_request(context, &first);
+            erase_recorded_response(context, &first)?;
+        }
+        for rejection in &attempt.rejections {
+            if visited.insert(rejection.first) {
+                let first = DeliveryKey {
+                    seq: rejection.first,
+                    ..attempt.delivery
+                };
+                erase_own_responses(context, &first)?;
+            }
+        }
     }
     Ok(())
 }

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use pushrail_model::attempt::{Attempt, AttemptRecord, BatchExchange, BatchRejection, RequestProvenance};
+use pushrail_model::delivery::AttemptMark;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed, Outcome};
 use pushrail_model::time::Timestamp;
@@ -94,6 +95,7 @@ message!(
         recorded,
         effective,
         next_due,
+        displaced,
     }
 );
 message!(
@@ -132,6 +134,7 @@ pub(crate) fn encode_attempt_record(
     recorded: Timestamp,
     effective: bool,
     next_due: Option<Timestamp>,
+    displaced: Option<AttemptMark>,
 ) -> Bytes {
     let row = proto::AttemptRecord {
         attempt: Some(proto::Attempt {
@@ -141,6 +144,7 @@ pub(crate) fn encode_attempt_record(
         recorded: recorded.0,
         effective,
         next_due: next_due.map(|due| due.0),
+        displaced: displaced.map(|mark| mark.to_wire()),
     };
     row.encode_to_vec().into()
 }

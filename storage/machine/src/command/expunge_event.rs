@@ -42,7 +42,7 @@ pub(super) fn handle(
     let discarded = expunge::erase_payload(context, &event, &command.actor.name)?;
     expunge::mark_event(context, &event);
     for key in delivery_keys(&event) {
-        expunge::erase_responses(context, &key)?;
+        expunge::erase_responses(context, &event, &key)?;
     }
     let details = ChangeDetails {
         count: discarded,

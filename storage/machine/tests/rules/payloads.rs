@@ -17,6 +17,7 @@ use pushrail_model::change::Actor;
 use pushrail_model::delivery::{Delivery, DeliveryKey};
 use pushrail_model::format::{FORMAT_V2, FORMAT_V3, FORMAT_V4};
 use pushrail_model::ids::EventId;
+use pushrail_model::limits;
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use pushrail_model::payload::{Encoding, Payload, TransformResult, WorkingKey};
 use pushrail_model::replay::{ReplayOutcome, ReplayScope};
@@ -391,6 +392,22 @@ fn event_erasure_marks_its_rows_and_no_other_event() {
     assert_eq!(count_marked(Table::Transformed, "other"), 0);
     assert_eq!(count_marked(Table::Transformed, "LATER"), 0);
     assert_eq!(count_marked(Table::Attempts, "LATER"), 0);
+}
+
+#[test]
+fn event_erasure_covers_attempts_that_are_no_longer_listed() {
+    let mut machine = machine_with_short_attempt_retention(FORMAT_V4);
+    let key = publish_and_spread_secret(&mut machine);
+    for _ in 0..limits::ATTEMPT_MARKS_MAX {
+        machine.time = machine.time.plus(Span::from_secs(1));
+        assert_eq!(replay(&mut machine, key, true, None), ReplayOutcome::Started);
+        record_rejection(&mut machine, key, "SECRET");
+    }
+    let before = machine.store.clone();
+
+    expunge(&mut machine, key);
+
+    assert_erased_rows_marked(&before, &machine);
 }
 
 #[test]
