@@ -316,8 +316,13 @@ def incremental_reuse(site: Site) -> None:
     original = site.store.get(key)
     for damaged in (bytes([original[0] ^ 1]) + original[1:], original[:-1]):
         site.store.put(key, damaged)
-        site.exits(1, "is damaged", f"{site.restore_line(DAILY)} --generation {second['generation']}")
-    check_restores(site, back_up_incrementally(site))
+        for words in (f"{key} is damaged", "delete it from the bucket"):
+            site.exits(1, words, f"{site.restore_line(DAILY)} --generation {second['generation']}")
+    repaired = back_up_incrementally(site)
+    site.store.mc("rm", f"store/{BUCKET}/{key}")
+    listed = site.generations(DAILY)
+    assert listed[repaired["generation"]] and not listed[second["generation"]], listed
+    check_restores(site, repaired)
 
     # Another node has files with the same names. Nothing of the previous node is reused, and nothing of it remains.
     output, warning = finish(site.start(f"{INCREMENTAL} --keep 1", PUSHRAIL_SERVER=servers[0]), 0)

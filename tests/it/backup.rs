@@ -6,7 +6,7 @@ use harness::api_client::{event, incompressible_bytes};
 use harness::cluster::{Cluster, ClusterOptions};
 use harness::http::post_json;
 use harness::process::pushrail_binary;
-use harness::released::{NEWEST_RELEASE, unpack_binary};
+use harness::released::{NEWEST_RELEASE, RELEASES, unpack_binary};
 use harness::response_script::ResponseScript;
 use serde_json::Value;
 
@@ -57,6 +57,11 @@ async fn backup_is_incremental_and_restore_verifies_it() {
     assert_eq!(facts["log_index"], facts["applied_index"]);
     assert!(facts["log_leader"].as_u64() > Some(0), "{facts}");
     terminal.run_ok(restore);
+    terminal.run_ok(r#"sed -i 's/"digest": "/&0/' backup/backup.json"#);
+    assert_contains(
+        &terminal.run_expecting_code(1, "pushrail doctor --data-dir backup"),
+        "digest is",
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -187,6 +192,32 @@ mod mixed_versions {
         assert!(env.wait_for_events(&hook, 1).await.contains_key(&before));
         assert!(terminal.publish("3") > after);
         assert_eq!(terminal.run_json("pushrail cluster status")["format"], 2);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn restores_backup_that_old_command_took_of_new_cluster() {
+        let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+        let live = CliTerminal::for_node(&mut cluster, 1);
+        cluster.api(1).create_tenant("acme").await.unwrap();
+        let publish = "pushrail publish --type a --data 1 && grep -h CFOptions node-1/state/*/OPTIONS-*";
+        live.wait_for_output(publish, "era-").await;
+        let event = live.publish("4711");
+
+        // The first release has no backups.
+        for release in &RELEASES[1..] {
+            let directory = tempfile::tempdir().unwrap();
+            let old = unpack_binary(release, directory.path());
+            live.run_ok(&format!("{} cluster backup --to {release}", old.display()));
+
+            live.run_ok(&format!("pushrail doctor --data-dir {release}"));
+            let mut restored = Cluster::new_unstarted(ClusterOptions::three_nodes().with_nodes(1)).await;
+            live.run_ok(&restore_command(&mut restored, release));
+            let terminal = start_restored(&mut restored).await;
+            assert_eq!(
+                terminal.run_ok(&format!("pushrail events get {event} --payload")),
+                "4711"
+            );
+        }
     }
 
     #[tokio::test(flavor = "multi_thread")]

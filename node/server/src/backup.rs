@@ -23,7 +23,7 @@ use pushrail_core::keyring::required_keys::key_names_in_use;
 use pushrail_machine::digest::digest;
 use pushrail_machine::query;
 use pushrail_machine::store::StoreError;
-use pushrail_model::format::NEWEST;
+use pushrail_model::format::{FORMAT_V3, NEWEST};
 use pushrail_raft::state::view::StateView;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
@@ -111,6 +111,8 @@ pub(crate) struct StateSummary {
     pub(crate) time: String,
     /// `None` for an incremental generation, because computing a digest reads every row.
     pub(crate) digest: Option<String>,
+    /// The newest data format whose rows `digest` covers. Versions before 0.3.0 omit this, and cover format 3.
+    digest_format: Option<u32>,
     pub(crate) credential_keys: BTreeSet<String>,
 }
 
@@ -123,6 +125,7 @@ impl StateSummary {
             format: query::data_format(view)?,
             time: convert::rfc3339(query::cluster_time(view)?),
             digest: Some(digest(view)?.to_string()),
+            digest_format: Some(NEWEST),
             credential_keys: key_names_in_use(view)?,
         })
     }
@@ -135,6 +138,7 @@ impl StateSummary {
             format: state.format,
             time: convert::rfc3339(convert::moment_of(&state.data_time.unwrap_or_default())),
             digest: None,
+            digest_format: None,
             credential_keys: state.credential_keys.iter().cloned().collect(),
         }
     }
@@ -176,7 +180,10 @@ impl Manifest {
 
     /// Checks that the state `found` has the digest that was recorded for the backup, or else the recorded log index.
     pub(crate) fn check_state(&self, found: &StateSummary) -> Result<(), BackupError> {
-        let (property, found, expected) = match &self.state.digest {
+        // A command that is older than the cluster copies whole files, but its digest omits the rows that it cannot
+        // see. The files' checksums still cover those.
+        let covers_all_rows = found.format <= self.state.digest_format.unwrap_or(FORMAT_V3);
+        let (property, found, expected) = match self.state.digest.as_ref().filter(|_| covers_all_rows) {
             Some(digest) => ("digest", found.digest.clone().unwrap_or_default(), digest.clone()),
             None => ("log index", found.index.to_string(), self.state.index.to_string()),
         };

@@ -38,6 +38,8 @@ pub(crate) struct Generation {
     pub(crate) written_unix_seconds: i64,
     /// Whether it has a manifest, which is uploaded last.
     pub(crate) is_complete: bool,
+    /// Whether a shared object that it claims is missing.
+    pub(crate) lacks_objects: bool,
     pub(crate) is_encrypted: bool,
     pub(crate) is_incremental: bool,
     /// The node that served it. Only an incremental generation records this.
@@ -110,7 +112,7 @@ pub(super) fn obsolete_generations<'a>(
 ) -> Vec<&'a GenerationId> {
     let Some(now) = all
         .iter()
-        .find(|generation| generation.id == *own && generation.is_complete)
+        .find(|generation| generation.id == *own && generation.is_intact())
     else {
         return Vec::new();
     };
@@ -119,9 +121,15 @@ pub(super) fn obsolete_generations<'a>(
             .rev()
             .filter(|generation| generation.id.cluster == own.cluster)
     };
+    // A generation that has lost objects does not count. It expires in its turn, because they may be recoverable.
+    let mut kept = 0;
     let expired = newest_first()
         .filter(|generation| generation.is_complete)
-        .skip(keep);
+        .skip_while(|generation| {
+            let is_kept = kept < keep;
+            kept += usize::from(generation.is_intact());
+            is_kept
+        });
     let abandoned = newest_first().filter(|generation| {
         !generation.is_complete
             && now.written_unix_seconds - generation.written_unix_seconds > ABANDONED_SECONDS
@@ -144,6 +152,11 @@ pub(super) fn parse_object_key(key: &str) -> Option<(GenerationId, ObjectKind)> 
 }
 
 impl Generation {
+    /// Whether the generation was completed, and the listing shows no loss since.
+    pub(crate) fn is_intact(&self) -> bool {
+        self.is_complete && !self.lacks_objects
+    }
+
     /// Returns a generation of which no object has been listed yet.
     pub(super) fn new(id: GenerationId) -> Self {
         Self {
@@ -151,6 +164,7 @@ impl Generation {
             bytes: 0,
             written_unix_seconds: 0,
             is_complete: false,
+            lacks_objects: false,
             is_encrypted: false,
             is_incremental: false,
             node: None,

@@ -185,7 +185,7 @@ impl RestoreArgs {
                 written(generation),
                 format_disk_bytes(generation.bytes),
                 yes_or_no(generation.is_encrypted),
-                yes_or_no(generation.is_complete),
+                yes_or_no(generation.is_intact()),
             ]
         });
         let objects = all.iter().map(|generation| {
@@ -195,11 +195,11 @@ impl RestoreArgs {
                 "written_at": written(generation),
                 "bytes": generation.bytes,
                 "encrypted": generation.is_encrypted,
-                "complete": generation.is_complete,
+                "complete": generation.is_intact(),
                 "incremental": generation.is_incremental,
             })
         });
-        let complete = all.iter().filter(|generation| generation.is_complete);
+        let complete = all.iter().filter(|generation| generation.is_intact());
         session.print_output(&CommandOutput {
             text: format_table(
                 &[

@@ -17,6 +17,7 @@ fn complete_generation(number: u32) -> Generation {
         bytes: 1,
         written_unix_seconds: 100 * HOUR,
         is_complete: true,
+        lacks_objects: false,
         is_encrypted: false,
         is_incremental: false,
         node: None,
@@ -51,6 +52,18 @@ fn retention_counts_only_complete_generations() {
     ];
 
     assert_eq!(pruned_numbers(&all, 4, 2), [1]);
+}
+
+#[test]
+fn generation_with_lost_objects_displaces_no_other() {
+    let mut all = [1, 2, 3, 4].map(complete_generation);
+    all[2].lacks_objects = true;
+
+    assert_eq!(pruned_numbers(&all, 4, 2), [1]);
+    assert_eq!(pruned_numbers(&all, 4, 1), [3, 2, 1]);
+    assert!(pruned_numbers(&all, 3, 1).is_empty());
+    // A restore must fail instead of silently using older data.
+    assert_eq!(choose_generation(&all[..3], None).unwrap().id.number, 3);
 }
 
 #[test]

@@ -27,10 +27,6 @@ const INCREMENTAL: &str = "incremental";
 /// The size of a part. S3 requires at least 5 MiB, and allows 10,000 parts for an object.
 pub(super) const PART_BYTES: u64 = 8 << 20;
 const PARTS_IN_FLIGHT: usize = 4;
-/// The maximum number of objects in a listing that is kept in memory. A state of 2 TB has under 200,000 files.
-const OBJECTS_MAX: usize = 2_000_000;
-/// The maximum number of objects in all full generations, of which only totals are kept in memory.
-const TOTAL_OBJECTS_MAX: usize = 100 * OBJECTS_MAX;
 /// The maximum size of a manifest, in which a file takes under 256 bytes.
 pub(super) const MANIFEST_BYTES_MAX: u64 = 512 << 20;
 
@@ -65,8 +61,7 @@ impl BucketClient {
             generation.is_complete |= kind == ObjectKind::Manifest;
             generation.is_encrypted |= object.location.as_ref().ends_with(ENCRYPTED_SUFFIX);
         };
-        self.for_each_object(&self.root_prefix(), TOTAL_OBJECTS_MAX, add)
-            .await?;
+        self.for_each_object(&self.root_prefix(), add).await?;
         // Each incremental generation replaces its placeholder.
         for generation in self.list_catalog().await?.generations() {
             all.insert(generation.id.clone(), generation);
@@ -84,7 +79,7 @@ impl BucketClient {
                 catalog.add(name, object.size, object.last_modified.timestamp());
             }
         };
-        self.list(&folder, OBJECTS_MAX, add).await?;
+        self.list(&folder, add).await?;
         Ok(catalog)
     }
 
@@ -94,8 +89,7 @@ impl BucketClient {
         let add = |_, _, object: ObjectMeta| {
             sizes.insert(object.location, object.size);
         };
-        self.for_each_object(&self.generation_prefix(id), OBJECTS_MAX, add)
-            .await?;
+        self.for_each_object(&self.generation_prefix(id), add).await?;
         Ok(sizes)
     }
 
@@ -161,8 +155,7 @@ impl BucketClient {
             ObjectKind::Manifest => manifests.push(object.location),
             ObjectKind::File => files.push(object.location),
         };
-        self.for_each_object(&self.generation_prefix(id), OBJECTS_MAX, add)
-            .await?;
+        self.for_each_object(&self.generation_prefix(id), add).await?;
         // Order: delete the manifest first, so that a partly deleted generation does not look complete.
         for keys in [manifests, files] {
             self.delete(&format!("generation {id}"), keys).await?;
@@ -211,7 +204,6 @@ impl BucketClient {
     async fn for_each_object(
         &self,
         folder: &Key,
-        objects_max: usize,
         mut add: impl FnMut(GenerationId, ObjectKind, ObjectMeta),
     ) -> Result<(), BackupError> {
         let root = format!("{}/", self.root_prefix());
@@ -221,24 +213,14 @@ impl BucketClient {
                 add(id, kind, object);
             }
         };
-        self.list(folder, objects_max, add_if_known).await
+        self.list(folder, add_if_known).await
     }
 
-    async fn list(
-        &self,
-        folder: &Key,
-        objects_max: usize,
-        mut add: impl FnMut(ObjectMeta),
-    ) -> Result<(), BackupError> {
-        let mut objects = self.store.list(Some(folder)).enumerate();
-        while let Some((count, object)) = objects.next().await {
-            let object = object.map_err(|error| explain_error("list the backups", &error))?;
-            if count == objects_max {
-                return Err(BackupError::UnusableDirectory(format!(
-                    "{folder} has more than {objects_max} objects; delete old generations, or use another prefix"
-                )));
-            }
-            add(object);
+    /// Lists a folder of any size. A limit would block restores, and the pruning that makes the folder smaller.
+    async fn list(&self, folder: &Key, mut add: impl FnMut(ObjectMeta)) -> Result<(), BackupError> {
+        let mut objects = self.store.list(Some(folder));
+        while let Some(object) = objects.next().await {
+            add(object.map_err(|error| explain_error("list the backups", &error))?);
         }
         Ok(())
     }

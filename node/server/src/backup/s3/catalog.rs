@@ -115,9 +115,11 @@ impl Catalog {
     /// Summarizes each generation. Its size includes the objects that it shares with others.
     pub(super) fn generations(&self) -> impl Iterator<Item = Generation> {
         self.generations.iter().map(|(id, listed)| {
+            let claimed = listed.claims.iter().map(|claim| claim.bits.count_ones() as usize);
             let mut generation = Generation {
                 written_unix_seconds: listed.written_unix_seconds,
                 is_complete: listed.manifest.is_some(),
+                lacks_objects: self.claimed_by(id).count() < claimed.sum::<usize>(),
                 is_incremental: true,
                 node: listed.node,
                 ..Generation::new(id.clone())

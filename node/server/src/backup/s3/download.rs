@@ -14,7 +14,7 @@ use crate::backup::s3::bucket::{BucketClient, MANIFEST_BYTES_MAX, local_io_error
 use crate::backup::s3::catalog::generation_folder;
 use crate::backup::s3::keys::ObjectKeys;
 use crate::backup::s3::shared_object;
-use crate::backup::{BackupError, Manifest, io_error_at, read_and_verify_checksum};
+use crate::backup::{BackupError, Manifest, StoredFile, io_error_at, read_and_verify_checksum};
 
 /// A generation that is being restored.
 pub(crate) struct GenerationDownload<'a> {
@@ -76,19 +76,33 @@ impl<'a> GenerationDownload<'a> {
                 Some(name) => self.bucket.catalog_key(name),
                 None => self.keys.file_key(file),
             };
-            let path = self.target.join(&file.name);
-            let reader = self.download_and_open_object(&key, file.bytes).await?;
-            let mut copy = File::create_new(&path).map_err(io_error_at(&path))?;
-            let write = |chunk: &[u8]| copy.write_all(chunk).map_err(io_error_at(&path));
-            match &file.object {
-                Some(name) => shared_object::decode(name, file.bytes, reader, write)?,
-                None => read_and_verify_checksum(file, key.as_ref(), reader, unreadable_error(&key), write)?,
+            let fetched = self.fetch_file(&key, file).await;
+            if let Err(BackupError::Damaged(reason)) = &fetched
+                && file.object.is_some()
+                && self.sizes.contains_key(&key)
+            {
+                return Err(BackupError::Damaged(format!(
+                    "{reason}. Other generations may share this object; delete it from the bucket, so that the next \
+                     backup uploads the file again"
+                )));
             }
-            copy.sync_all().map_err(io_error_at(&path))?;
+            fetched?;
         }
         File::open(self.target)
             .and_then(|dir| dir.sync_all())
             .map_err(io_error_at(self.target))
+    }
+
+    async fn fetch_file(&self, key: &Key, file: &StoredFile) -> Result<(), BackupError> {
+        let path = self.target.join(&file.name);
+        let reader = self.download_and_open_object(key, file.bytes).await?;
+        let mut copy = File::create_new(&path).map_err(io_error_at(&path))?;
+        let write = |chunk: &[u8]| copy.write_all(chunk).map_err(io_error_at(&path));
+        match &file.object {
+            Some(name) => shared_object::decode(name, key.as_ref(), file.bytes, reader, write)?,
+            None => read_and_verify_checksum(file, key.as_ref(), reader, unreadable_error(key), write)?,
+        }
+        copy.sync_all().map_err(io_error_at(&path))
     }
 
     /// Downloads an object whose content has at most `plain_bytes_max`, and returns a reader of that content.

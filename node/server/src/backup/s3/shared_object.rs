@@ -28,14 +28,16 @@ pub(super) struct ObjectEncoder {
 /// Makes the output of a `StreamWriter` available before it is finished.
 struct ChannelWriter(mpsc::Sender<Vec<u8>>);
 
-/// Passes the file in the decrypted object `name` to `consume`, and then verifies its checksum.
+/// Passes the file in the decrypted object `name` to `consume`, and then verifies its checksum. `origin` names
+/// the object for error messages.
 pub(super) fn decode(
     name: &str,
+    origin: &str,
     file_bytes: u64,
     mut reader: impl Read,
     consume: impl FnMut(&[u8]) -> Result<(), BackupError>,
 ) -> Result<(), BackupError> {
-    let damaged = |error| BackupError::Damaged(format!("{name} is damaged: {error}"));
+    let damaged = |error| BackupError::Damaged(format!("{origin} is damaged: {error}"));
     let found = read_and_hash(
         start_hash(name),
         reader.by_ref().take(file_bytes),
@@ -43,7 +45,7 @@ pub(super) fn decode(
         consume,
     )?;
     let expected = io::read_to_string(reader.take(CHECKSUM_BYTES + 1)).map_err(damaged)?;
-    check_checksum(name, &found, &expected)
+    check_checksum(origin, &found, &expected)
 }
 
 impl ObjectEncoder {

@@ -47,6 +47,7 @@ fn deletes_exactly_the_unclaimed_objects() {
     );
     assert_eq!(catalog.reusable_objects().count(), claimed.len());
     assert_eq!(catalog.claimed_by(&generation(2)).count(), claimed.len());
+    assert!(!catalog.generations().next().unwrap().lacks_objects);
 }
 
 #[test]
@@ -55,6 +56,7 @@ fn unconfirmed_claim_prevents_deletion_but_allows_no_reuse() {
 
     assert!(catalog.unclaimed_objects().is_empty());
     assert_eq!(catalog.reusable_objects().count(), 0);
+    assert!(catalog.generations().next().unwrap().lacks_objects);
 }
 
 #[test]
