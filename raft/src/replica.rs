@@ -248,6 +248,11 @@ impl Replica {
         self.parts.state.view()
     }
 
+    /// Returns the last index of the latest snapshot that this node needed, or 0. An older state is far behind.
+    pub fn needed_snapshot_index(&self) -> LogIndex {
+        self.parts.peers.snapshot_transfers().needed.index()
+    }
+
     /// Waits until this node has applied `index`.
     pub async fn await_applied(&self, index: LogIndex, within: Duration) -> Result<(), ReadError> {
         self.parts.state.await_applied(index, within).await

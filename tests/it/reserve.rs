@@ -282,16 +282,37 @@ mod small_disk {
         let (mut env, disk) = start_with_small_disk(options, 3).await;
         let terminal = CliTerminal::new(&mut env);
         let api = env.cluster.api(1);
-        api.create_tenant("acme").await.unwrap();
+        env.create_webhook("acme", "hook", ResponseScript::default())
+            .await;
+        api.pause("acme", "hook").await.unwrap();
+        let erased = terminal.publish("4711");
         publish_large_events(&api, 0..24).await;
         env.cluster.wait_until_applied().await;
         env.cluster.node(3).terminate(WAIT_TIMEOUT).await;
         publish_large_events(&api, 24..32).await;
+        terminal.run_ok(&format!("pushrail events expunge {erased} --yes"));
         write_until_log_purged(&api, &http_addresses_except(&mut env, &[3])).await;
         // The snapshot needs 8 MiB and a margin of 16 MiB. The node's log and state take 6 MiB each.
         disk.fill_until_free(17);
         env.cluster.restart(3);
         wait_for_nonzero_metric(&mut env.cluster, 3, MISSING_BYTES).await;
+
+        let cause = "needs a snapshot that does not fit on its disk";
+        for command in ["pushrail doctor 2>&1; true", "pushrail cluster status 2>&1"] {
+            terminal.wait_for_output(command, cause).await;
+        }
+        terminal.run_failing("pushrail doctor");
+        let outdated = env.cluster.node(3).http_address();
+        let event_path = format!("/v1/tenants/acme/events/{erased}");
+        for (path, status, words) in [
+            ("/readyz", 503, cause),
+            ("/v1/tenants/acme/destinations", 200, "hook"),
+            (event_path.as_str(), 503, "waiting for a snapshot"),
+        ] {
+            let response = http::get(outdated, path).await.unwrap();
+            assert_contains(&response.1, words);
+            assert_eq!(response.0, status, "{path}");
+        }
 
         // These are the steps of the runbook.
         terminal
@@ -306,6 +327,13 @@ mod small_disk {
         terminal
             .wait_for_output("pushrail cluster verify -o json", "agreed")
             .await;
+        assert_eq!(
+            http::get(outdated, &format!("{event_path}:explain"))
+                .await
+                .unwrap()
+                .0,
+            200
+        );
     }
 }
 

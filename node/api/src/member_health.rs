@@ -22,6 +22,11 @@ impl Member {
         (health.withdrawn != 0).then(|| health.withdrawn())
     }
 
+    /// Returns the disk space that the member lacks, if it needs a snapshot that does not fit.
+    pub fn snapshot_missing_bytes(&self) -> Option<u64> {
+        Some(self.health.as_ref()?.snapshot_missing_bytes).filter(|bytes| *bytes > 0)
+    }
+
     /// Returns the member's connections to the other members.
     pub fn links(&self) -> &[PeerLink] {
         self.health.as_ref().map_or(&[], |health| &health.links)

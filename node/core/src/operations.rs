@@ -10,6 +10,7 @@ pub(crate) mod expunge;
 pub(crate) mod filters;
 pub(crate) mod log;
 pub(crate) mod long_poll;
+mod outdated_state;
 pub(crate) mod pack;
 pub(crate) mod parse;
 pub(crate) mod patterns;
@@ -38,6 +39,7 @@ use pushrail_scripts::ScriptRunner;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
+use crate::config::webhook_defaults::WebhookDefaults;
 use crate::gauges::KeylessDestinationCount;
 use crate::keyring::Keyring;
 use crate::operations::destination_test::DestinationTestLimiter;
@@ -57,6 +59,7 @@ pub(crate) struct OperationLimits {
 #[derive(Clone)]
 pub(crate) struct ApiOperations {
     inner: Arc<OperationsInner>,
+    may_return_payloads: bool,
 }
 
 struct OperationsInner {
@@ -65,6 +68,7 @@ struct OperationsInner {
     keyring: Arc<Keyring>,
     scripts: ScriptRunner,
     limits: OperationLimits,
+    webhook_defaults: WebhookDefaults,
     tester: DestinationTestLimiter,
     routing: RoutingCache,
     quotas: QuotaChecker,
@@ -86,6 +90,7 @@ impl ApiOperations {
         net: OutboundNetwork,
         keyring: Arc<Keyring>,
         limits: OperationLimits,
+        webhook_defaults: WebhookDefaults,
         tester: DestinationTestLimiter,
         scripts: ScriptRunner,
     ) -> Self {
@@ -94,6 +99,7 @@ impl ApiOperations {
             net,
             keyring,
             limits,
+            webhook_defaults,
             tester,
             scripts,
             routing: RoutingCache::default(),
@@ -109,6 +115,7 @@ impl ApiOperations {
         };
         Self {
             inner: Arc::new(inner),
+            may_return_payloads: true,
         }
     }
 

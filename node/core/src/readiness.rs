@@ -88,6 +88,20 @@ impl NodeReadiness {
         )
     }
 
+    fn snapshot_reason(&self, status: &ReplicaStatus) -> Option<String> {
+        if status.applied >= self.replica.needed_snapshot_index() {
+            return None;
+        }
+        Some(match self.replica.cluster_health().local.snapshot_missing_bytes {
+            0 => "the node is catching up from a snapshot; `pushrail cluster status` shows its progress"
+                .to_owned(),
+            bytes => format!(
+                "the node needs a snapshot that does not fit on its disk, which lacks {bytes} bytes; see \"A snapshot \
+                 does not fit\" in the runbook"
+            ),
+        })
+    }
+
     fn fault(&self) -> Option<Fault> {
         self.replica.cluster_health().local.fault
     }
@@ -97,8 +111,9 @@ impl NodeReadiness {
         let status = self.replica.status();
         let stopping = self.stopping.load(Ordering::Acquire);
         let no_quorum = || no_quorum_reason(stopping, &status, &self.replica.lease(), self.fault());
-        let reason = unavailable_reason(stopping, &status).or_else(|| self.withdrawn_reason());
+        let reason = unavailable_reason(stopping, &status).or_else(|| self.snapshot_reason(&status));
         reason
+            .or_else(|| self.withdrawn_reason())
             .or_else(no_quorum)
             .or_else(|| self.drained_reason())
             .or_else(|| {

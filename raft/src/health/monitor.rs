@@ -113,6 +113,8 @@ impl HealthMonitor {
     fn decide(&self, detectors: &Detectors, membership: &StoredMembership) -> NodeHealth {
         let now = Instant::now();
         let is_leader = self.core.borrow_watched().state.is_leader();
+        let applied = LogIndex(self.progress.borrow().applied.map_or(0, |id| id.index));
+        let snapshot_missing_bytes = self.peers.snapshot_transfers().needed.missing_bytes(applied);
         let state = &mut *self.table.lock();
         // Order: a stalled disk also causes lag, so the more specific faults come first.
         let delays = [
@@ -132,6 +134,7 @@ impl HealthMonitor {
             sync_delay: detectors.sync.peak(),
             apply_delay: detectors.apply.peak(),
             lag: detectors.lag.peak(),
+            snapshot_missing_bytes,
             links: links.map(|(node, peer)| (*node, peer.round_trip())).collect(),
             ..state.local
         };

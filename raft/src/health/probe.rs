@@ -141,6 +141,7 @@ fn health_to_proto(health: &NodeHealth) -> proto::NodeHealth {
         sync_delay: micros(health.sync_delay),
         apply_delay: micros(health.apply_delay),
         lag: micros(health.lag),
+        snapshot_missing_bytes: health.snapshot_missing_bytes,
         outbound_works: match health.outbound {
             OutboundStatus::Unknown => None,
             OutboundStatus::Working => Some(true),
@@ -160,6 +161,7 @@ fn health_from_proto(health: &proto::NodeHealth) -> NodeHealth {
         sync_delay: duration(health.sync_delay),
         apply_delay: duration(health.apply_delay),
         lag: duration(health.lag),
+        snapshot_missing_bytes: health.snapshot_missing_bytes,
         outbound: match health.outbound_works {
             None => OutboundStatus::Unknown,
             Some(true) => OutboundStatus::Working,

@@ -6,6 +6,7 @@
 
 mod fetch;
 mod hand_back;
+mod needed;
 pub(crate) mod receive;
 pub(crate) mod send;
 
@@ -17,6 +18,7 @@ use pushrail_model::ids::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep_until};
 
 use crate::snapshot::transfer::hand_back::HandBackRequests;
+use crate::snapshot::transfer::needed::NeededSnapshot;
 use crate::status::SnapshotProgress;
 
 /// The size of one chunk.
@@ -26,16 +28,20 @@ const CHUNKS_IN_FLIGHT: usize = 4;
 /// After a snapshot transfer ends, the log entries that the receiver needs are kept for this long. By then, the leader
 /// has resumed replicating those entries to the receiver.
 const LOG_RETENTION_AFTER_END: Duration = Duration::from_secs(10);
-/// If a snapshot transfer stays connected but makes no progress, the log entries that the receiver needs are kept for
-/// this long.
+/// If a snapshot transfer stays connected but makes no progress, its checkpoint and the log entries that the receiver
+/// needs are kept for this long.
 const STALL_TIMEOUT: Duration = Duration::from_secs(600);
+/// How long the files of a transfer are kept while it is interrupted or lacks space. A sender that wants to resume
+/// retries at least twice a minute.
+const PARTIAL_DOWNLOAD_TTL: Duration = Duration::from_secs(15 * 60);
 
-/// This node's outgoing snapshot transfers.
+/// This node's outgoing snapshot transfers, and the snapshot that it needs itself.
 #[derive(Debug)]
 pub(crate) struct SnapshotTransfers {
     /// The rate limit, shared by all transfers.
     bytes_per_second: u64,
     table: Mutex<TransferTable>,
+    pub(crate) needed: NeededSnapshot,
 }
 
 #[derive(Debug)]
@@ -66,6 +72,7 @@ impl SnapshotTransfers {
                 next: Instant::now(),
                 hand_backs: HandBackRequests::default(),
             }),
+            needed: NeededSnapshot::default(),
         }
     }
 
@@ -147,7 +154,7 @@ impl TransferGuard<'_> {
         }
     }
 
-    /// Waits until the rate limit allows sending `bytes`.
+    /// Waits until the rate limit allows reading `bytes`.
     async fn throttle(&self, bytes: u64) {
         let at = {
             let mut table = self.transfers.lock();

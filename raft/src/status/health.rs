@@ -27,6 +27,8 @@ pub struct NodeHealth {
     pub apply_delay: Duration,
     /// How long after the leader has committed an entry the node applies it.
     pub lag: Duration,
+    /// The disk space that the node lacks for a snapshot that it needs.
+    pub snapshot_missing_bytes: u64,
     /// Whether the node can connect to destinations.
     pub outbound: OutboundStatus,
     /// The round-trip time to each other member, or `None` if that member has not responded for a few seconds. A

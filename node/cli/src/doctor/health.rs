@@ -10,6 +10,7 @@ use pushrail_api::member_health::broken_links;
 use pushrail_api::v1::{Member, NodeFault};
 
 use crate::doctor::report::DoctorReport;
+use crate::format::format_disk_bytes;
 use crate::times::{duration_from_proto, format_duration};
 
 /// A sync that takes this long is reported. A healthy disk needs a few milliseconds.
@@ -25,6 +26,7 @@ pub(super) const CHECK_LOAD: &str = "check the node's CPU, its disk and its conn
     half-broken\" in the runbook";
 const CHECK_OUTBOUND: &str = "check DNS, routes, the firewall and the outbound proxy on the node's machine; see \"A \
     node is half-broken\" in the runbook";
+const ADD_SPACE: &str = "enlarge that disk, or see \"A snapshot does not fit\" in the runbook";
 const CHECK_NETWORK: &str = "check the network, the firewall and the peer certificates of these nodes before you stop \
     any other node; see \"The network is slow or broken\" in the runbook";
 const CHECK_LATENCY: &str = "check the network and the load of these nodes; see \"The network is slow or broken\" in \
@@ -34,7 +36,7 @@ const CHECK_LATENCY: &str = "check the network and the load of these nodes; see 
 pub(crate) fn check(report: &mut DoctorReport, members: &[Member]) {
     for member in members {
         if let Some((problem, remedy)) = describe_fault(member) {
-            if is_severe(member) {
+            if is_severe(member) || member.snapshot_missing_bytes().is_some() {
                 report.add_error(problem, remedy);
             } else {
                 report.add_warning(problem, remedy);
@@ -92,6 +94,7 @@ pub(super) fn no_leader_remedy(members: &[Member]) -> &'static str {
 pub(super) fn explains_absence(member: &Member, members: &[Member]) -> bool {
     let node = member.node_id();
     member.fault().or(member.withdrawn()).is_some()
+        || member.snapshot_missing_bytes().is_some()
         || broken_links(members)
             .iter()
             .any(|&(from, to)| from == node || to == node)
@@ -101,10 +104,17 @@ fn delivers_without_network(member: &Member) -> bool {
     member.fault() == Some(NodeFault::OutboundNetwork) && member.withdrawn().is_none()
 }
 
-/// Returns the problem and the remedy of a member that has a fault, or has not yet returned after one.
+/// Returns the problem and the remedy of a member that cannot catch up, has a fault, or has not returned after one.
 fn describe_fault(member: &Member) -> Option<(String, String)> {
     let node = member.node_id();
     let health = member.health.as_ref()?;
+    if let Some(bytes) = member.snapshot_missing_bytes() {
+        let missing = format_disk_bytes(bytes);
+        return Some((
+            format!("node {node} needs a snapshot that does not fit on its disk, which lacks {missing}"),
+            ADD_SPACE.to_owned(),
+        ));
+    }
     let Some(fault) = member.fault() else {
         let cause = member.withdrawn()?.summary();
         return Some((

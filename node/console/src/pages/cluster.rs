@@ -80,6 +80,9 @@ fn cluster_warning(status: &ClusterStatusResponse) -> String {
 
 /// Describes a member's fault, or else its broken links.
 fn describe_fault_or_broken_links(member: &Member, broken: &[(u64, u64)]) -> Option<String> {
+    if member.snapshot_missing_bytes().is_some() {
+        return Some("snapshot does not fit".to_owned());
+    }
     if let Some(fault) = member.withdrawn() {
         return Some(format!("withdrawn: {}", fault.summary()));
     }

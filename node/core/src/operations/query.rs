@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use crate::operations::ApiOperations;
 use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::outdated_state::query_without_payloads;
 
 /// How long a read may wait for the leader and for this node's state.
 const READ_TIMEOUT: Duration = Duration::from_secs(4);
@@ -66,6 +67,15 @@ impl ApiOperations {
         })
     }
 
+    /// Returns a handle for queries that return only times and counts of the events and dead letters that they read.
+    /// They also work on a node that needs a snapshot.
+    pub(crate) fn metadata_only(&self) -> Self {
+        Self {
+            may_return_payloads: false,
+            ..self.clone()
+        }
+    }
+
     fn no_cluster_state_error(&self) -> ApiError {
         if self.replica().status().initialised {
             return ApiError::Behind {
@@ -97,10 +107,15 @@ impl ApiOperations {
                 Some(tenant) => self.inner.query_limits.acquire(tenant).await.map(Some),
                 None => Ok(None),
             };
+            let may_return_payloads = self.may_return_payloads;
+            let needed_snapshot = self.replica().needed_snapshot_index();
             // Move the tenant's query permit into the closure, so that it is held until the query ends. The query keeps
             // running even if its caller is cancelled.
             move |view: &StateView| {
                 let _turn = permit?;
+                if may_return_payloads && view.applied_index() < needed_snapshot {
+                    return query_without_payloads(view, query);
+                }
                 query(view).map_err(ApiError::from)
             }
         };

@@ -9,6 +9,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Instant;
 
 use futures::{Stream, StreamExt};
 use pushrail_machine::store::StoreError;
@@ -18,8 +19,8 @@ use tonic::Status;
 use crate::disk;
 use crate::error::{format_error_chain, io_error};
 use crate::log::seal;
-use crate::metrics::SNAPSHOT_MISSING_BYTES;
-use crate::snapshot::transfer::{CHUNK_BYTES, CHUNKS_IN_FLIGHT};
+use crate::snapshot::transfer::needed::NeededSnapshot;
+use crate::snapshot::transfer::{CHUNK_BYTES, CHUNKS_IN_FLIGHT, PARTIAL_DOWNLOAD_TTL};
 use crate::snapshot::{SENDER_FILE, is_immutable, link_or_copy, remove_shared_files, run_blocking_io};
 use crate::wire::proto;
 use crate::wire::proto::snapshot_part::Part;
@@ -57,6 +58,7 @@ pub(super) struct SnapshotDownload<'a, S> {
     pub(super) dir: PathBuf,
     pub(super) state_dir: PathBuf,
     pub(super) verified: &'a mut VerifiedFiles,
+    pub(super) needed: &'a NeededSnapshot,
     pub(super) parts: S,
     pub(super) requests: &'a ChunkRequestSender,
 }
@@ -91,7 +93,7 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Snaps
         let mut links = Vec::new();
         for ((number, file), local) in (0..).zip(files).zip(found) {
             // Check the free space before each file, because other data may fill the disk during a long transfer.
-            self.check_space(needed_bytes).await?;
+            self.check_space(needed_bytes, Instant::now()).await?;
             let path = self.dir.join(&file.name);
             if let Some(complete) = local.complete {
                 if self.has_same_content(number, file.bytes, &complete).await? {
@@ -100,7 +102,8 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Snaps
                     continue;
                 }
                 if complete != path {
-                    self.check_space(needed_bytes.saturating_add(file.bytes)).await?;
+                    self.check_space(needed_bytes.saturating_add(file.bytes), Instant::now())
+                        .await?;
                 }
             }
             self.verified.paths.remove(&path);
@@ -146,28 +149,31 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Snaps
         Ok(checksum)
     }
 
-    /// Fails if the disk has fewer than `needed_bytes` free. In that case, it also removes the partial download to free
-    /// its space.
-    async fn check_space(&self, needed_bytes: u64) -> Result<(), Status> {
+    /// Fails if the disk has fewer than `needed_bytes` free. The partial download survives a brief shortage, such as
+    /// during a compaction, unless the disk is so full that the node could stop.
+    async fn check_space(&self, needed_bytes: u64, now: Instant) -> Result<(), Status> {
         let dir = self.dir.clone();
-        let too_little = run_blocking(move || {
-            let too_little = disk::free_bytes(&dir).filter(|free| *free < needed_bytes);
-            if too_little.is_some() {
+        let free_bytes = run_blocking(move || Ok(disk::free_bytes(&dir).unwrap_or(u64::MAX))).await?;
+        let missing_bytes = needed_bytes.saturating_sub(free_bytes);
+        let missing_for = self.needed.record_missing_bytes(missing_bytes, now);
+        if missing_bytes == 0 {
+            return Ok(());
+        }
+        let dir = self.dir.clone();
+        run_blocking(move || {
+            // An empty download must not make a new leader hand back to its sender.
+            let mut files = fs::read_dir(&dir).into_iter().flatten().flatten();
+            let is_empty = files.all(|file| file.file_name() == SENDER_FILE);
+            if is_empty || free_bytes < HEADROOM_BYTES || missing_for >= PARTIAL_DOWNLOAD_TTL {
                 fs::remove_dir_all(&dir).map_err(|error| download_error(&dir, error))?;
             }
-            Ok(too_little)
-        });
-        let too_little = too_little.await?;
-        #[allow(clippy::cast_precision_loss, reason = "metric values may be rounded")]
-        let missing_bytes = too_little.map_or(0, |free_bytes| needed_bytes - free_bytes) as f64;
-        metrics::gauge!(SNAPSHOT_MISSING_BYTES).set(missing_bytes);
-        match too_little {
-            None => Ok(()),
-            Some(free_bytes) => Err(Status::resource_exhausted(format!(
-                "the snapshot does not fit on the disk of the receiving node: it needs {needed_bytes} more bytes, and \
-                 {free_bytes} are free; enlarge that disk, or see \"A snapshot does not fit\" in the runbook"
-            ))),
-        }
+            Ok(())
+        })
+        .await?;
+        Err(Status::resource_exhausted(format!(
+            "the snapshot does not fit on the disk of the receiving node: it needs {missing_bytes} more bytes than \
+             the {free_bytes} that are free; enlarge that disk, or see \"A snapshot does not fit\" in the runbook"
+        )))
     }
 
     async fn fetch_file(&mut self, number: u32, file: &proto::SnapshotFile) -> Result<(), Status> {

@@ -2,7 +2,7 @@
 //! install the snapshot, it waits until all appended entries are flushed and all committed entries are applied.
 
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::{Stream, StreamExt};
 use pushrail_model::ids::{LogIndex, NodeId};
@@ -15,6 +15,7 @@ use crate::log::store::LogStore;
 use crate::metrics::{SNAPSHOT_MISSING_BYTES, SNAPSHOTS_INSTALLED_TOTAL};
 use crate::peer::connections::PeerRegistry;
 use crate::snapshot::SnapshotStore;
+use crate::snapshot::transfer::PARTIAL_DOWNLOAD_TTL;
 use crate::snapshot::transfer::fetch::{
     ChunkRequestSender, SnapshotDownload, VerifiedFiles, receive_next_message, request_message, run_blocking,
 };
@@ -26,9 +27,6 @@ use crate::wire::{self, proto};
 
 /// How long to wait for the committed entries to be applied before a snapshot is installed.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// How long the files of an interrupted transfer are kept. A sender that wants to resume retries every few seconds.
-const PARTIAL_DOWNLOAD_TTL: Duration = Duration::from_secs(15 * 60);
 
 /// Receives snapshots for this node, one at a time.
 #[derive(Clone)]
@@ -128,6 +126,7 @@ impl SnapshotReceiver {
     fn schedule_cleanup_unless(&self, resumed: CancellationToken) {
         let snapshots = self.snapshots.clone();
         let transfer_lock = Arc::clone(&self.transfer_lock);
+        let peers = Arc::clone(&self.peers);
         tokio::spawn(async move {
             if timeout(PARTIAL_DOWNLOAD_TTL, resumed.cancelled()).await.is_ok() {
                 return;
@@ -136,7 +135,10 @@ impl SnapshotReceiver {
             if resumed.is_cancelled() {
                 return;
             }
-            metrics::gauge!(SNAPSHOT_MISSING_BYTES).set(0);
+            peers
+                .snapshot_transfers()
+                .needed
+                .record_missing_bytes(0, Instant::now());
             if let Err(status) = run_blocking(move || snapshots.remove_partial_download()).await {
                 tracing::warn!(
                     error = status.message(),
@@ -171,6 +173,8 @@ impl SnapshotReceiver {
             }
             return Ok(Wish::Installed(wire::vote_to_proto(&local_vote)));
         }
+        let needed = &self.peers.snapshot_transfers().needed;
+        needed.record_offer(LogIndex(last.map_or(0, |id| id.index)));
         let sender = NodeId(vote.leader_id.node_id);
         if offer.can_hand_back
             && let Some(previous) = self.previous_sender(sender).await?
@@ -193,6 +197,7 @@ impl SnapshotReceiver {
             dir: self.snapshots.downloading_dir(),
             state_dir: self.snapshots.state_dir(),
             verified,
+            needed,
             parts,
             requests: &requests,
         };

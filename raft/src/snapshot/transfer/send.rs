@@ -12,16 +12,16 @@ use bytes::Bytes;
 use pushrail_model::ids::{LogIndex, NodeId};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::Status;
+use tonic::{Status, Streaming};
 
 use crate::error::{format_error_chain, io_error};
 use crate::log::seal;
 use crate::log::store::LogStore;
 use crate::metrics::SNAPSHOT_SENT_BYTES_TOTAL;
 use crate::peer::connections::{ConnectionPurpose, PeerRegistry};
-use crate::snapshot::transfer::{CHUNK_BYTES, CHUNKS_IN_FLIGHT};
+use crate::snapshot::transfer::{CHUNK_BYTES, CHUNKS_IN_FLIGHT, STALL_TIMEOUT};
 use crate::snapshot::{CheckpointDir, Snapshot, SnapshotFiles, SnapshotMeta, SnapshotStore, run_blocking_io};
 use crate::types::Vote;
 use crate::wire::proto::snapshot_part::Part;
@@ -30,6 +30,9 @@ use crate::wire::{self, proto};
 
 /// How often a transfer checks that the log still has the entries that follow its snapshot.
 const LOG_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// The longest wait before a stalled receiver gets another offer. Disk space is reclaimed only while there is no
+/// checkpoint, so this is much longer than `STALL_TIMEOUT`.
+const STALL_BACKOFF: Duration = Duration::from_secs(60 * 60);
 
 /// Sends the current state to `target` and waits until it is installed. Returns the target's vote.
 ///
@@ -57,31 +60,67 @@ pub(crate) async fn send_snapshot(
             }
         }
     };
-    let reason = tokio::select! {
-        biased;
-        () = revoked => "the snapshot contains erased data",
-        sent = offer_and_serve(peers, target, address, vote, snapshots.clone(), after) => return sent,
-        () = purged => "the log entries after the snapshot were purged",
-    };
-    tracing::info!(node = %target, why = reason, "continuing a transfer with a newer snapshot");
-    Err(Status::aborted(reason))
-}
-
-async fn offer_and_serve(
-    peers: &PeerRegistry,
-    target: NodeId,
-    address: &str,
-    vote: &Vote,
-    snapshots: SnapshotStore,
-    after: LogIndex,
-) -> Result<Vote, Status> {
-    let transfers = peers.snapshot_transfers();
-    let term = vote.leader_id.term;
     let (parts, outbound) = mpsc::channel(CHUNKS_IN_FLIGHT);
     let request = peers.build_request(target, ReceiverStream::new(outbound));
     let mut client = peers.client(target, address, ConnectionPurpose::Snapshot)?;
     // Order: connect first, so that no checkpoint is created for an unreachable node.
-    let mut file_requests = client.snapshot(request).await?.into_inner();
+    let connected = timeout(STALL_TIMEOUT, client.snapshot(request)).await;
+    let mut file_requests = connected.map_err(|_| stalled_status())??.into_inner();
+    let serving = offer_and_serve(
+        peers,
+        target,
+        &parts,
+        &mut file_requests,
+        vote,
+        snapshots.clone(),
+        after,
+    );
+    let outcome = tokio::select! {
+        biased;
+        () = revoked => Err("the snapshot contains erased data"),
+        sent = serving => Ok(sent?),
+        () = purged => Err("the log entries after the snapshot were purged"),
+    };
+    match outcome {
+        Ok(Some(vote)) => Ok(vote),
+        Ok(None) => wait_for_stalled_receiver(target, &mut file_requests).await,
+        Err(reason) => {
+            tracing::info!(node = %target, why = reason, "continuing a transfer with a newer snapshot");
+            Err(Status::aborted(reason))
+        }
+    }
+}
+
+/// Delays the next offer until the receiver responds or disconnects, or the backoff ends.
+async fn wait_for_stalled_receiver(
+    target: NodeId,
+    file_requests: &mut Streaming<proto::SnapshotWish>,
+) -> Result<Vote, Status> {
+    tracing::warn!(node = %target, "pausing a snapshot transfer, because the other node has stalled; check its disk");
+    let next = timeout(STALL_BACKOFF, file_requests.message()).await;
+    // The receiver may only have been slow to install the snapshot.
+    if let Some(Wish::Installed(vote)) = next.unwrap_or(Ok(None))?.and_then(|request| request.wish) {
+        return Ok(wire::vote_from_proto(vote));
+    }
+    Err(stalled_status())
+}
+
+fn stalled_status() -> Status {
+    Status::aborted("the snapshot transfer has stalled")
+}
+
+/// Returns the receiver's vote once it has installed the snapshot, or `None` if the receiver has stalled.
+async fn offer_and_serve(
+    peers: &PeerRegistry,
+    target: NodeId,
+    parts: &mpsc::Sender<proto::SnapshotPart>,
+    file_requests: &mut Streaming<proto::SnapshotWish>,
+    vote: &Vote,
+    snapshots: SnapshotStore,
+    after: LogIndex,
+) -> Result<Option<Vote>, Status> {
+    let transfers = peers.snapshot_transfers();
+    let term = vote.leader_id.term;
     let offered = OutgoingSnapshot::create(snapshots)
         .await
         .map_err(|error| read_failure_status(&error))?;
@@ -95,7 +134,10 @@ async fn offer_and_serve(
         .await
         .map_err(|_| disconnected())?;
     let offered = Arc::new(offered);
-    while let Some(file_request) = file_requests.message().await? {
+    // Only this wait needs a timeout, because `parts` has room for every response that the receiver can have requested.
+    while let Ok(next) = timeout(STALL_TIMEOUT, file_requests.message()).await {
+        let file_request =
+            next?.ok_or_else(|| Status::unavailable("the receiving node ended the snapshot transfer"))?;
         if !peers.filter_allows(target) {
             return Err(Status::unavailable("cut off"));
         }
@@ -107,7 +149,14 @@ async fn offer_and_serve(
                 metrics::counter!(SNAPSHOT_SENT_BYTES_TOTAL).increment(u64::from(range.length));
                 run_blocking_io(move || source.read_chunk(&range)).await
             }
-            Some(Wish::Sum(prefix)) => run_blocking_io(move || source.prefix_checksum(&prefix)).await,
+            Some(Wish::Sum(prefix)) => {
+                let file_bytes = source
+                    .files
+                    .get(prefix.file as usize)
+                    .map_or(0, |(_, bytes)| *bytes);
+                transfer.throttle(prefix.length.min(file_bytes)).await;
+                run_blocking_io(move || source.prefix_checksum(&prefix)).await
+            }
             // The receiver kept this many bytes from an earlier transfer.
             Some(Wish::Kept(bytes)) => {
                 transfer.record_progress(bytes);
@@ -115,7 +164,7 @@ async fn offer_and_serve(
             }
             Some(Wish::Installed(vote)) => {
                 tracing::info!(node = %target, "the other node has installed the snapshot");
-                return Ok(wire::vote_from_proto(vote));
+                return Ok(Some(wire::vote_from_proto(vote)));
             }
             Some(Wish::PreviousSender(sender)) => {
                 drop((source, offered, transfer));
@@ -134,9 +183,7 @@ async fn offer_and_serve(
         let part = part.map_err(|error| read_failure_status(&error))?;
         parts.send(to_message(part)).await.map_err(|_| disconnected())?;
     }
-    Err(Status::unavailable(
-        "the receiving node ended the snapshot transfer",
-    ))
+    Ok(None)
 }
 
 fn read_failure_status(error: &io::Error) -> Status {

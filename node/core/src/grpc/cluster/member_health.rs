@@ -16,6 +16,7 @@ pub(super) fn health_to_proto(health: &NodeHealth) -> MemberHealth {
         sync_delay: convert::length(health.sync_delay),
         apply_delay: convert::length(health.apply_delay),
         lag: convert::length(health.lag),
+        snapshot_missing_bytes: health.snapshot_missing_bytes,
         links: links.collect(),
     }
 }

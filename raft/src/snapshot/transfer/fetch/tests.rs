@@ -65,6 +65,7 @@ async fn fetch_next_to_state(
         dir: dir.to_path_buf(),
         state_dir: state_dir.to_path_buf(),
         verified,
+        needed: &NeededSnapshot::default(),
         parts: ReceiverStream::new(sent),
         requests: &requests,
     };
@@ -112,6 +113,30 @@ async fn resumes_matching_partial_download() {
     assert_eq!(all, 5);
     assert!(fs::read(&path).unwrap() == file);
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+}
+
+#[tokio::test]
+async fn partial_download_survives_only_brief_shortages() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("000007.sst");
+    fs::write(&path, "a part").unwrap();
+    let (requests, _) = mpsc::channel(1);
+    let download = SnapshotDownload {
+        dir: dir.path().to_path_buf(),
+        state_dir: PathBuf::new(),
+        verified: &mut VerifiedFiles::default(),
+        needed: &NeededSnapshot::default(),
+        parts: futures::stream::empty::<Result<proto::SnapshotPart, Status>>(),
+        requests: &requests,
+    };
+    let mut now = Instant::now();
+
+    for (needed_bytes, is_kept) in [(u64::MAX, true), (0, true), (u64::MAX, true), (u64::MAX, false)] {
+        now += PARTIAL_DOWNLOAD_TTL;
+        let checked = download.check_space(needed_bytes, now).await;
+
+        assert_eq!((checked.is_ok(), path.exists()), (needed_bytes == 0, is_kept));
+    }
 }
 
 #[tokio::test]
