@@ -89,7 +89,7 @@ pub trait DestinationClient: Send + Sync {
     }
 
     /// Returns the time that a request may take in addition to the time limits of [`OutboundNetwork`], to allow for
-    /// waiting for a driver process.
+    /// a destination's own timeout, or for waiting for a driver process.
     fn extra_timeout(&self) -> Duration {
         Duration::ZERO
     }

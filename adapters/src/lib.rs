@@ -37,6 +37,7 @@ pub mod setup;
 pub mod spec;
 #[cfg(feature = "storage")]
 pub mod storage;
+pub mod timeout;
 pub mod trace_forwarding;
 #[cfg(feature = "warehouses")]
 pub mod warehouses;

@@ -25,6 +25,8 @@ pub(crate) struct RedactingClient {
     link: Arc<dyn DestinationClient>,
     spec: &'static AdapterSpec,
     redactor: SecretRedactor,
+    /// The URL that previews show, if the real one is a secret.
+    masked_url: Option<String>,
 }
 
 /// Returns the secrets in a credential, except for secret headers. Those are masked by the HTTP code that sends them.
@@ -45,9 +47,15 @@ impl RedactingClient {
         link: Arc<dyn DestinationClient>,
         spec: &'static AdapterSpec,
         secrets: &[String],
+        masked_url: Option<String>,
     ) -> Self {
         let redactor = SecretRedactor::from_secrets(secrets.iter().map(String::as_str));
-        Self { link, spec, redactor }
+        Self {
+            link,
+            spec,
+            redactor,
+            masked_url,
+        }
     }
 
     fn mask_result(&self, mut reply: SendResult) -> SendResult {
@@ -100,7 +108,11 @@ impl DestinationClient for RedactingClient {
     }
 
     fn preview_request(&self, batch: &[OutgoingEvent<'_>]) -> Option<RequestPreview> {
-        self.link.preview_request(batch)
+        let mut request = self.link.preview_request(batch)?;
+        if let Some(url) = &self.masked_url {
+            request.url.clone_from(url);
+        }
+        Some(request)
     }
 
     async fn probe(&self) -> SendResult {

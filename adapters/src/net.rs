@@ -74,6 +74,8 @@ pub struct NetConfig {
     pub connect_timeout: Duration,
     /// The time limit for a whole exchange.
     pub total_timeout: Duration,
+    /// The longest time limit that a destination can set. If it is `None`, the maximum is `total_timeout`.
+    pub timeout_max: Option<Duration>,
     /// How host names are resolved.
     pub names: DnsSource,
     /// DER-encoded certificates that are trusted in addition to the public authorities. Each is the certificate of a
@@ -93,6 +95,7 @@ impl Default for NetConfig {
             refused_networks: Vec::new(),
             connect_timeout: Duration::from_secs(5),
             total_timeout: Duration::from_secs(20),
+            timeout_max: None,
             names: DnsSource::System,
             extra_roots: Vec::new(),
             proxy: None,
@@ -118,6 +121,7 @@ pub struct OutboundNetwork {
     connector: HttpConnector,
     streams: StreamConnector,
     total_timeout: Duration,
+    timeout_max: Duration,
     drivers: Option<Arc<DriverPool>>,
     /// The parent node's relay, through which drivers connect. It is set only in a driver process.
     parent: Option<RelayClient>,
@@ -191,10 +195,38 @@ impl OutboundNetwork {
             connector: HttpConnector::new(tcp_connector, &tls, pooled_max),
             streams,
             total_timeout: config.total_timeout,
+            timeout_max: config.timeout_max.unwrap_or(config.total_timeout),
             drivers: config.drivers.map(DriverPool::new),
             parent: None,
             identity: None,
         })
+    }
+
+    /// Returns the time limit for a whole exchange.
+    pub(crate) fn timeout(&self) -> Duration {
+        self.total_timeout
+    }
+
+    /// Returns the longest time limit that a destination can set.
+    pub(crate) fn timeout_max(&self) -> Duration {
+        self.timeout_max
+    }
+
+    /// Returns a copy with a destination's own time limit, which is capped at the maximum.
+    pub(crate) fn with_timeout(&self, timeout: Duration) -> Self {
+        let total_timeout = timeout.min(self.timeout_max);
+        let mut streams = self.streams.clone();
+        streams.total_timeout = total_timeout;
+        streams.tcp_connector.tcp_user_timeout = total_timeout;
+        streams.tcp_connector.limit = streams.tcp_connector.limit.min(total_timeout);
+        Self {
+            connector: self
+                .connector
+                .with_tls(streams.tcp_connector.clone(), &streams.tls),
+            streams,
+            total_timeout,
+            ..self.clone()
+        }
     }
 
     /// Returns a copy that also trusts these certificates.

@@ -19,6 +19,9 @@ use crate::settings::value_type::ValueType;
 use crate::settings::values::{self, FieldValues, ValidatedConfig};
 use crate::settings::{Credential, InvalidField, Settings};
 use crate::spec::{AdapterSpec, DestinationFamily, FieldRequirement, FieldSpec};
+use crate::timeout;
+use crate::webhooks::chat::{self, ChatService};
+use crate::webhooks::secret_url;
 
 static ALL: &[&dyn Adapter] = &[
     &crate::webhooks::webhook::Webhook,
@@ -67,6 +70,19 @@ pub fn find_adapter(kind: &str) -> Option<&'static dyn Adapter> {
     ALL.iter().copied().find(|adapter| adapter.spec().kind == kind)
 }
 
+/// Returns whether this destination type sends HTTP requests to a customer's own URL.
+pub fn is_webhook_type(kind: &str) -> bool {
+    find_adapter(kind).is_some_and(|adapter| adapter.spec().family == DestinationFamily::Webhooks)
+}
+
+/// Returns the events per second that a destination's provider allows, or 0 if no limit is known.
+pub fn default_rate_limit(spec: &DestinationSpec) -> u32 {
+    if spec.kind == "webhook" && ChatService::from_settings(&spec.settings).is_some() {
+        return chat::MESSAGES_PER_SECOND;
+    }
+    find_adapter(&spec.kind).map_or(0, |adapter| adapter.spec().rate)
+}
+
 /// Validates a destination and creates the `DestinationClient` that sends its events, without any I/O. The error lists
 /// every invalid field.
 pub fn open_destination_client(
@@ -95,10 +111,13 @@ pub fn open_with_previous_credentials(
     let previous = previous.collect::<Result<Vec<_>, _>>();
     match (settings, credential, previous) {
         (Ok(settings), Ok(credential), Ok(previous)) => {
+            let default_timeout = net.timeout();
+            let own_timeout = settings.duration(timeout::FIELD.name);
+            let net = own_timeout.map_or_else(|| net.clone(), |timeout| net.with_timeout(timeout));
             let trusted =
                 trust::parse_certificates(settings.text(trust::CA_CERTIFICATE.name)).unwrap_or_default();
             let net = if trusted.is_empty() {
-                net.clone()
+                net
             } else {
                 net.with_trusted_certificates(trusted).map_err(|error| {
                     let field = format!("settings.{}", trust::CA_CERTIFICATE.name);
@@ -128,6 +147,7 @@ pub fn open_with_previous_credentials(
             let secrets: Vec<String> = secrets
                 .flat_map(|values| masked::credential_secrets(adapter, values))
                 .collect();
+            let masked_url = secret_url::masked_url(&credential);
             let link = if previous.is_empty() || declared.family == DestinationFamily::Webhooks {
                 open(credential, &spec.credential, previous)?
             } else {
@@ -143,7 +163,10 @@ pub fn open_with_previous_credentials(
                     previous: previous.collect(),
                 })
             };
-            Ok(Arc::new(RedactingClient::new(link, declared, &secrets)))
+            let link = timeout::extend(link, net.timeout().saturating_sub(default_timeout));
+            Ok(Arc::new(RedactingClient::new(
+                link, declared, &secrets, masked_url,
+            )))
         }
         (settings, credential, previous) => {
             let errors = [settings.err(), credential.err(), previous.err()];
@@ -158,11 +181,7 @@ pub fn field_requiring_format_3(spec: &DestinationSpec) -> Option<&'static str> 
     let adapter = find_adapter(&spec.kind)?;
     let settings = Settings::parse(&spec.settings).ok()?;
     let credential = Credential::parse(&spec.credential).ok()?;
-    let is_set = |field: &&str| match field.split_once('.') {
-        Some(("settings", name)) => settings.as_object().contains_key(name),
-        Some((_, name)) => credential.as_object().contains_key(name),
-        None => false,
-    };
+    let is_set = |field: &&str| is_present(field, &settings, &credential);
     let fields = adapter.format_3_fields().iter().copied();
     let listed = fields.chain(["settings.forward_trace_context"]).find(is_set);
     if let Some(field) = listed.or_else(|| client_certificate::field_requiring_format_3(&credential)) {
@@ -175,6 +194,27 @@ pub fn field_requiring_format_3(spec: &DestinationSpec) -> Option<&'static str> 
         return Some("settings.columns");
     }
     adapter.field_requiring_format_3(&config)
+}
+
+/// Returns the name of a field that needs data format 4, because older nodes would reject it.
+pub fn field_requiring_format_4(spec: &DestinationSpec) -> Option<&'static str> {
+    let settings = Settings::parse(&spec.settings).ok()?;
+    let credential = Credential::parse(&spec.credential).ok()?;
+    // Object stores have an older setting that is also named `format`.
+    let chat = (spec.kind == "webhook").then_some("settings.format");
+    let mut fields =
+        chat.into_iter()
+            .chain(["settings.timeout", "settings.secret_url", "credential.full_url"]);
+    fields.find(|field| is_present(field, &settings, &credential))
+}
+
+/// Returns whether a field such as `settings.url` is present, with any value.
+fn is_present(field: &str, settings: &Settings, credential: &Credential) -> bool {
+    match field.split_once('.') {
+        Some(("settings", name)) => settings.as_object().contains_key(name),
+        Some((_, name)) => credential.as_object().contains_key(name),
+        None => false,
+    }
 }
 
 /// Returns the field that makes a destination use the cluster's issuer. `spec` must be a valid destination.
@@ -339,6 +379,8 @@ pub fn fields_kept_by_rotation(
     let adapter = require_adapter(kind)?;
     let input = parse_and_fill_credential(adapter, input)?;
     let fields = adapter.spec().credential.iter();
+    // The settings show whether there is a secret URL, so validation rejects a rotation that would lose it.
+    let fields = fields.filter(|field| field.name != secret_url::FULL_URL.name);
     let kept = fields.filter_map(|field| match field.presence {
         FieldRequirement::Default(none) if !input.has_field(field.name) => Some((field.name, none)),
         FieldRequirement::Default(_) | FieldRequirement::Generated | FieldRequirement::Required => None,

@@ -20,19 +20,31 @@ const BYTES_MAX: usize = 256;
 const EXPLANATION: &str =
     "the receiver did not accept the request, and the destination is configured to retry this status";
 
+/// The valid values of the setting.
+pub const FORMAT: TextFormat = TextFormat {
+    description: "HTTP statuses and ranges from 300 to 999, separated by commas, up to 256 bytes in total",
+    check: |text| parse_status_ranges(text).map(drop),
+};
+
 /// The setting that lists additional statuses to retry.
 pub(crate) const FIELD: FieldSpec = FieldSpec {
     name: "retry_statuses",
-    form: ValueType::Text(TextFormat {
-        description: "HTTP statuses and ranges from 300 to 999, separated by commas, up to 256 bytes in total",
-        check: |text| parse_status_ranges(text).map(drop),
-    }),
+    form: ValueType::Text(FORMAT),
     presence: FieldRequirement::Default(""),
     docs: "Additional response statuses to retry, such as 404 if the endpoint is unavailable during a deployment. \
          The statuses 408, 425, 429 and 500 to 599 are always retried. If you list 410, that status no longer \
          disables the destination.",
     example: "404,401-403",
 };
+
+/// Adds `statuses` to a JSON object of settings, unless it has the setting already or is invalid.
+pub fn set_if_omitted(settings: &mut String, statuses: &str) {
+    if let Ok(parsed) = Settings::parse(settings.as_bytes())
+        && parsed.as_object().get(FIELD.name).is_none_or(Value::is_null)
+    {
+        *settings = parsed.with_field(FIELD.name, statuses.to_owned()).to_json();
+    }
+}
 
 /// Classifies `reply` for a destination with these settings.
 pub fn classify_send_result(spec: &AdapterSpec, settings: &[u8], reply: &SendResult) -> Outcome {
@@ -106,8 +118,7 @@ pub fn effective_rules(spec: &AdapterSpec, settings: &[u8]) -> Vec<OutcomeRule> 
 /// Returns the statuses that a destination's stored settings list. The settings were validated when they were saved.
 fn configured_statuses(settings: &[u8]) -> Vec<RangeInclusive<u16>> {
     let settings = Settings::parse(settings).unwrap_or_default();
-    let text = settings.as_object().get(FIELD.name).and_then(Value::as_str);
-    parse_status_ranges(text.unwrap_or_default()).unwrap_or_default()
+    parse_status_ranges(settings.text(FIELD.name)).unwrap_or_default()
 }
 
 fn parse_status_ranges(text: &str) -> Result<Vec<RangeInclusive<u16>>, String> {

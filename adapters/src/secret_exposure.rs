@@ -16,6 +16,8 @@ use crate::registry;
 use crate::settings::value_type::ValueType;
 use crate::settings::{Credential, Settings};
 use crate::spec::{AdapterSpec, DestinationFamily, FieldRequirement, FieldSpec};
+use crate::timeout;
+use crate::webhooks::secret_url::FULL_URL;
 
 /// The options that set a database's TLS mode, each with its strictest value, which is also the default.
 const TLS_MODES: [(&str, &str); 2] = [("sslmode", "verify-full"), ("ssl-mode", "VERIFY_IDENTITY")];
@@ -63,6 +65,8 @@ impl SecretExposingChange {
         let is_redirected = |field: &&FieldSpec| match field.name {
             // A signing secret is never sent.
             "secret" if self.spec.family == DestinationFamily::Webhooks => false,
+            // A secret URL is sent only to its own host, so only a change of the trusted certificates can expose it.
+            name if name == FULL_URL.name => self.causes.contains(&CA_CERTIFICATE.name),
             name if self.causes == [TOKEN_URL.name] => {
                 [CLIENT_SECRET.name, CERTIFICATE.name, KEY.name].contains(&name)
             }
@@ -92,6 +96,7 @@ fn is_harmless_change(spec: &AdapterSpec, field: &FieldSpec, old: &str, new: &st
     let urls = Url::parse(old).ok().zip(Url::parse(new).ok());
     match (field.name, field.form, urls) {
         (name, ..) if name == TOKEN_URL.name || name == CA_CERTIFICATE.name => new.is_empty(),
+        (name, ..) if name == timeout::FIELD.name => true,
         ("tls", ValueType::Flag, _) => new == "true",
         (_, ValueType::Url, Some((old, new))) => old.origin() == new.origin(),
         (_, ValueType::Server { port, .. }, Some((old, new))) => is_same_server(&old, &new, port),

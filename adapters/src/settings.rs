@@ -61,6 +61,11 @@ impl Settings {
         &self.0
     }
 
+    /// Returns a string field, or an empty string if the field is absent or has another type.
+    pub(crate) fn text(&self, name: &str) -> &str {
+        self.0.get(name).and_then(Value::as_str).unwrap_or_default()
+    }
+
     /// Sets a field to a string.
     #[must_use]
     pub(crate) fn with_field(mut self, name: &str, text: String) -> Self {

@@ -7,8 +7,10 @@ use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, RuleEffect};
 pub mod cloudevents;
 pub mod overrides;
 pub mod request_template;
+pub mod secret_url;
 pub mod webhook;
 
+pub(crate) mod chat;
 mod headers;
 mod signatures;
 

@@ -1,8 +1,8 @@
-//! Destination settings that release 9aaaee1 cannot use are rejected until the cluster's data format is raised.
+//! Destination settings that earlier releases cannot use are rejected until the cluster's data format is raised.
 
 use harness::cluster::{Cluster, ClusterOptions};
 use harness::process::pushrail_binary;
-use harness::released::unpack_binary;
+use harness::released::{NEWEST_RELEASE, unpack_binary};
 use serde_json::{Value, json};
 
 use crate::terminal::{CliTerminal, assert_contains};
@@ -73,6 +73,38 @@ fn create_command(terminal: &CliTerminal, kind: &str, settings: &Value, credenti
 /// Tests that need a released binary.
 mod mixed_versions {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn new_destination_settings_require_format_4() {
+        let scratch_dir = tempfile::tempdir().unwrap();
+        let old = unpack_binary(NEWEST_RELEASE, scratch_dir.path());
+        let mut cluster =
+            Cluster::start(ClusterOptions::three_nodes().with_nodes(1).with_program(&old)).await;
+        cluster.api(1).create_tenant("acme").await.unwrap();
+        let terminal = CliTerminal::for_node(&mut cluster, 1);
+        let create = "pushrail destinations create --url https://example.com/hooks";
+        terminal.run_ok(&format!("{create} hook"));
+        let mut changes = vec![
+            r#"echo '{"full_url":""}' | pushrail destinations rotate hook --credential-file -"#.to_owned(),
+        ];
+        for setting in ["timeout=5s", "secret_url=true", "format=slack"] {
+            changes.push(format!("{create} --set {setting}"));
+            changes.push(format!("pushrail destinations update hook --set {setting}"));
+        }
+
+        cluster.node(1).terminate(WAIT_TIMEOUT).await;
+        cluster.node(1).set_program(&pushrail_binary());
+        cluster.restart(1);
+        cluster.wait_until_ready().await;
+
+        for change in &changes {
+            assert_contains(&terminal.run_expecting_code(5, change), "needs data format 4");
+        }
+        cluster.api(1).raise_format().await.unwrap();
+        for change in &changes {
+            terminal.run_ok(change);
+        }
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn new_destination_settings_require_format_3() {

@@ -33,10 +33,11 @@ print('valid' if is_valid else 'invalid')
 const PAYLOAD: &str = r#"{"id":"evt_1","object":"event","note":"12,50 € {id} {timestamp} {body}"}"#;
 
 /// Installs the vendors' libraries unless they are already installed, and returns the path of their Python interpreter.
-fn install_vendor_libraries() -> PathBuf {
+pub(crate) fn install_vendor_libraries() -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("vendors");
     let packages = Path::new(env!("CARGO_MANIFEST_DIR")).join("it/vendor-packages.txt");
-    let script = "cmp -s \"$1\" \"$0/installed\" || { python3 -m venv \"$0\" && \"$0/bin/pip\" install --quiet \
+    let script = "exec 9>\"$0.lock\"; flock 9; \
+                  cmp -s \"$1\" \"$0/installed\" || { python3 -m venv \"$0\" && \"$0/bin/pip\" install --quiet \
                   --disable-pip-version-check --no-compile --only-binary :all: -r \"$1\" && \
                   cp \"$1\" \"$0/installed\"; }";
     let mut shell = Command::new("sh");

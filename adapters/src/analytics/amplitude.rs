@@ -27,6 +27,7 @@ use crate::settings::selector::{self, FORMAT};
 use crate::settings::value_type::{MapFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
+use crate::timeout;
 
 /// The maximum number of bytes to read from a response. A response lists the rejected events by index.
 const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
@@ -96,6 +97,7 @@ static SPEC: AdapterSpec = AdapterSpec {
             example: r#"{"company":"payload.company.id"}"#,
         },
         batch::field_spec(r#"{"events":"1000","bytes":"640KiB","wait":"1s"}"#),
+        timeout::FIELD,
     ],
     neutral_settings: &["use_batch", "user", "device", "groups", "batch"],
     credential: &[FieldSpec {

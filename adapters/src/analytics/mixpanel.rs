@@ -26,6 +26,7 @@ use crate::settings::value_type::ValueType;
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, selector};
 use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
+use crate::timeout;
 
 /// The maximum number of bytes to read from a response. A response has a message for each rejected event.
 const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -82,6 +83,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         USER,
         DEVICE,
         batch::field_spec(r#"{"events":"2000","bytes":"1536KiB","wait":"1s"}"#),
+        timeout::FIELD,
     ],
     neutral_settings: &["project_id", "user", "device", "batch"],
     credential: &[

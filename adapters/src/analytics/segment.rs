@@ -26,6 +26,7 @@ use crate::settings::selector::{self, FORMAT};
 use crate::settings::value_type::ValueType;
 use crate::settings::values::ValidatedConfig;
 use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
+use crate::timeout;
 
 /// Segment accepts 500 KB in a request and 32 KB in an event. It accepts or rejects a request as a whole.
 const BATCH: BatchLimits = BatchLimits {
@@ -70,6 +71,7 @@ static SPEC: AdapterSpec = AdapterSpec {
             example: "payload.company.id",
         },
         batch::field_spec(r#"{"events":"100","bytes":"400KiB","wait":"1s"}"#),
+        timeout::FIELD,
     ],
     neutral_settings: &["user", "device", "group", "batch"],
     credential: &[FieldSpec {

@@ -30,6 +30,7 @@ use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, template};
 use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
+use crate::timeout;
 
 mod connection_string;
 mod document;
@@ -102,6 +103,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         },
         trust::CA_CERTIFICATE,
         batch::field_spec(r#"{"events":"500","bytes":"4MiB","wait":"0s"}"#),
+        timeout::FIELD,
     ],
     neutral_settings: &["collection", "payload", "fields", "upsert_key", "batch"],
     credential: &[

@@ -27,6 +27,7 @@ use crate::settings::value_type::ValueType;
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, columns, template};
 use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
+use crate::timeout;
 
 mod cancel;
 mod hosts;
@@ -78,6 +79,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         upsert_key::FIELD,
         trust::CA_CERTIFICATE,
         batch::field_spec(r#"{"events":"500","bytes":"4MiB","wait":"0s"}"#),
+        timeout::FIELD,
     ],
     neutral_settings: &["table", "columns", "upsert_key", "batch"],
     credential: &[

@@ -30,6 +30,7 @@ use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, template};
 use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
+use crate::timeout;
 use crate::trace_forwarding::{self, TraceForwarding};
 
 mod compression;
@@ -131,6 +132,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         trace_forwarding::FIELD,
         trust::CA_CERTIFICATE,
         batch::field_spec(r#"{"events":"500","bytes":"768KiB","wait":"50ms"}"#),
+        timeout::FIELD,
     ],
     neutral_settings: &[
         "topic",

@@ -17,6 +17,7 @@ use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, template};
 use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
+use crate::timeout;
 use crate::trace_forwarding::{self, TraceForwarding};
 
 mod login;
@@ -67,6 +68,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         trace_forwarding::FIELD,
         trust::CA_CERTIFICATE,
         batch::field_spec(r#"{"events":"500","bytes":"2MiB","wait":"0s"}"#),
+        timeout::FIELD,
     ],
     neutral_settings: &["subject", "content", "forward_trace_context", "batch"],
     credential: &[

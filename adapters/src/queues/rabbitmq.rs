@@ -32,6 +32,7 @@ use crate::settings::value_type::ValueType;
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, template};
 use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
+use crate::timeout;
 use crate::trace_forwarding::{self, TraceForwarding};
 
 mod connection;
@@ -98,6 +99,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         trace_forwarding::FIELD,
         trust::CA_CERTIFICATE,
         batch::field_spec(r#"{"events":"200","bytes":"2MiB","wait":"0s"}"#),
+        timeout::FIELD,
     ],
     neutral_settings: &[
         "exchange",

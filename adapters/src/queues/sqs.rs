@@ -31,6 +31,7 @@ use crate::settings::values::ValidatedConfig;
 use crate::spec::{
     AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec, KeylessAuthFields,
 };
+use crate::timeout;
 use crate::trace_forwarding::{self, TraceForwarding};
 
 mod rules;
@@ -81,6 +82,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         CONTENT,
         trace_forwarding::FIELD,
         batch::field_spec(r#"{"events":"10","bytes":"192KiB","wait":"100ms"}"#),
+        timeout::FIELD,
     ],
     neutral_settings: &["content", "forward_trace_context", "batch"],
     credential: &[

@@ -8,6 +8,7 @@ use serde_json::json;
 use super::*;
 use crate::registry;
 use crate::samples::sample_event;
+use crate::webhooks::secret_url;
 
 #[test]
 fn validates_any_settings_within_limits() {
@@ -15,6 +16,7 @@ fn validates_any_settings_within_limits() {
     let samples = [
         r#"webhook {"url":"https://example.com","headers":{"a":"b"}}"#.to_owned(),
         r#"webhook {"retry_statuses":"404,300-399","signed_text":"{id}.{timestamp}.{body}"}"#.to_owned(),
+        r#"webhook {"url":"https://example.com/a?b=c","format":"slack","secret_url":true}"#.to_owned(),
         r#"nats {"url":"nats://ann:hunter2@a,b?user=ann","batch":{"events":5}}"#.to_owned(),
         format!(r#"webhook {{"url":{deep}}}"#),
         format!("webhook {}", json!({ "headers": format!(r#"{{"a":{deep}}}"#) })),
@@ -31,6 +33,7 @@ fn validates_any_settings_within_limits() {
         .with_bytes_max(limits::SETTINGS_BYTES_MAX);
     fuzzer.with_memory_limit(1024 * 1024, 512).run_text(|text| {
         let (kind, json) = text.split_once(' ').unwrap_or_default();
+        drop(secret_url::move_to_credential(kind, b"", json, ""));
         drop(registry::move_url_credentials(kind, json, ""));
         if let (Some(adapter), Ok(parsed)) = (registry::find_adapter(kind), Settings::parse(json.as_bytes()))
         {

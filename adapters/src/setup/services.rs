@@ -5,11 +5,26 @@ use crate::settings::template::tenant_folder;
 use crate::setup::{
     CHOOSE_PASSWORD, DraftSettingsReader, PASSWORD, SetupStep, aws, federation, google_service_account_setup,
 };
+use crate::webhooks::chat::ChatService;
 
 const ENDPOINT: &str =
     "Respond with a 2xx status as soon as you have stored the event, and process the event afterwards.";
 
 pub(super) fn webhook_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
+    if let Some(service) = ChatService::from_name(&names.setting_or("format", "")) {
+        let step = match service {
+            ChatService::Slack => {
+                "In Slack, create an app, turn on Incoming Webhooks, and add a webhook for the channel."
+            }
+            ChatService::Teams => {
+                "In Teams, open the channel's Workflows, and add one that posts webhook alerts to it."
+            }
+            ChatService::Discord => {
+                "In Discord, open the channel's settings, and create a webhook under Integrations."
+            }
+        };
+        return vec![SetupStep::from_text(format!("{step} Copy its URL into `url`."))];
+    }
     let method = names.setting_or("method", "POST");
     let prefix = names.setting_or("header_prefix", "webhook-").to_lowercase();
     let [id, timestamp, signature] =

@@ -26,6 +26,7 @@ use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement,
 use crate::storage::names;
 use crate::storage::objects::{self, ObjectSettings};
 use crate::storage::upload::{self, ObjectStore, UploadRejection, Uploader};
+use crate::timeout;
 
 mod account;
 #[cfg(test)]
@@ -66,6 +67,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         objects::FORMAT,
         objects::KEY,
         objects::BATCHES,
+        timeout::FIELD,
     ],
     neutral_settings: &["container", "objects", "format", "key", "batch"],
     credential: &[

@@ -28,6 +28,7 @@ use crate::spec::{
 use crate::storage::names;
 use crate::storage::objects::{self, ObjectSettings};
 use crate::storage::upload::{self, CONDITION_FAILED, ObjectStore, UploadRejection, Uploader};
+use crate::timeout;
 
 const HOST: &str = "https://storage.googleapis.com";
 const SCOPE: &str = "https://www.googleapis.com/auth/devstorage.read_write";
@@ -73,6 +74,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         objects::FORMAT,
         objects::KEY,
         objects::BATCHES,
+        timeout::FIELD,
     ],
     neutral_settings: &["bucket", "service_account", "objects", "format", "key", "batch"],
     credential: google::KEY_FILE,

@@ -32,6 +32,7 @@ use crate::spec::{
 use crate::storage::names;
 use crate::storage::objects::{self, ObjectSettings};
 use crate::storage::upload::{self, ObjectStore, UploadRejection, Uploader};
+use crate::timeout;
 
 mod rules;
 #[cfg(test)]
@@ -98,6 +99,7 @@ static SPEC: AdapterSpec = AdapterSpec {
             example: "arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab",
         },
         objects::BATCHES,
+        timeout::FIELD,
     ],
     neutral_settings: &[
         "bucket",

@@ -32,6 +32,7 @@ use crate::settings::{batch, columns, template};
 use crate::spec::{
     AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec, KeylessAuthFields,
 };
+use crate::timeout;
 use crate::warehouses::{code_for_classification, permanent_rule, transient_rule, truncate_code};
 
 mod client;
@@ -133,6 +134,7 @@ static SPEC: AdapterSpec = AdapterSpec {
             example: "https://bigquery-acme.p.googleapis.com",
         },
         batch::field_spec(r#"{"events":"500","bytes":"4MiB","wait":"1s"}"#),
+        timeout::FIELD,
     ],
     neutral_settings: &[
         "service_account",

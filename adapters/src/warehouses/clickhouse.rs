@@ -22,6 +22,7 @@ use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, columns, template};
 use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
+use crate::timeout;
 use crate::warehouses::code_for_classification;
 
 mod client;
@@ -78,6 +79,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         columns::FIELD,
         trust::CA_CERTIFICATE,
         batch::field_spec(r#"{"events":"1000","bytes":"4MiB","wait":"1s"}"#),
+        timeout::FIELD,
     ],
     neutral_settings: &["database", "table", "columns", "batch"],
     credential: &[

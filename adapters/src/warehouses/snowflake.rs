@@ -28,6 +28,7 @@ use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, columns, template};
 use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
+use crate::timeout;
 use crate::warehouses::{code_for_classification, truncate_code};
 
 mod client;
@@ -127,6 +128,7 @@ static SPEC: AdapterSpec = AdapterSpec {
             example: "https://acme-prod.privatelink.snowflakecomputing.com",
         },
         batch::field_spec(r#"{"events":"500","bytes":"4MiB","wait":"10s"}"#),
+        timeout::FIELD,
     ],
     neutral_settings: &[
         "database",

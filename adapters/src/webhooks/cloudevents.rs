@@ -29,12 +29,14 @@ use crate::retry_statuses;
 use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, rule_without_effect};
 use crate::settings::InvalidField;
 use crate::settings::value_type::{MapFormat, TextFormat, ValueType};
-use crate::settings::values::ValidatedConfig;
+use crate::settings::values::{FieldValues, ValidatedConfig};
 use crate::settings::{batch, template};
 use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
+use crate::timeout;
 use crate::trace_forwarding::{self, TraceForwarding};
 use crate::webhooks::GONE;
 use crate::webhooks::headers::{self, HeaderVisibility};
+use crate::webhooks::secret_url;
 use crate::webhooks::signatures::WebhookSigner;
 use crate::webhooks::webhook::HEADERS;
 
@@ -116,6 +118,7 @@ static SPEC: AdapterSpec = AdapterSpec {
             docs: "Headers to send with every request. Put secret headers in the credential.",
             example: r#"{"x-tenant":"acme"}"#,
         },
+        secret_url::FIELD,
         retry_statuses::FIELD,
         trace_forwarding::FIELD,
         oauth::TOKEN_URL,
@@ -124,12 +127,14 @@ static SPEC: AdapterSpec = AdapterSpec {
         oauth::TOKEN_PARAMETERS,
         trust::CA_CERTIFICATE,
         batch::field_spec(r#"{"events":"100","bytes":"1MiB","wait":"1s"}"#),
+        timeout::FIELD,
     ],
     neutral_settings: &[
         "mode",
         "source",
         "type",
         "headers",
+        "secret_url",
         "retry_statuses",
         "forward_trace_context",
         "scope",
@@ -166,6 +171,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         oauth::CLIENT_SECRET,
         client_certificate::CERTIFICATE,
         client_certificate::KEY,
+        secret_url::FULL_URL,
     ],
     batch: BATCH,
     rate: 0,
@@ -182,6 +188,10 @@ const RULES: &[OutcomeRule] = &[rule_without_effect(
 impl Adapter for CloudEvents {
     fn spec(&self) -> &'static AdapterSpec {
         &SPEC
+    }
+
+    fn secret_parts(&self, credential: &FieldValues) -> Vec<String> {
+        secret_url::secret_parts(credential)
     }
 
     fn format_3_fields(&self) -> &'static [&'static str] {
@@ -202,7 +212,7 @@ impl Adapter for CloudEvents {
         )?);
         headers.entry(ACCEPT).or_insert(HeaderValue::from_static("*/*"));
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
-        let url = settings.url("url");
+        let url = secret_url::from_config(config)?.or_else(|| settings.url("url").cloned());
         let mode = match settings.text("mode") {
             "binary" => ContentMode::Binary,
             "batch" => ContentMode::Batch,
@@ -210,9 +220,7 @@ impl Adapter for CloudEvents {
         };
         Ok(Arc::new(HttpDestinationClient {
             kind: CloudEventsClient {
-                url: url
-                    .ok_or_else(|| vec![InvalidField::new("settings.url", "required")])?
-                    .clone(),
+                url: url.ok_or_else(|| vec![InvalidField::new("settings.url", "required")])?,
                 mode,
                 source: settings.text("source").to_owned(),
                 event_type: settings.text("type").to_owned(),

@@ -12,6 +12,7 @@ use crate::adapter::SendFault;
 use crate::settings::values::{self, ValidatedConfig};
 use crate::settings::{InvalidField, Settings};
 use crate::trace_forwarding::TraceForwarding;
+use crate::webhooks::chat::{self, ChatService};
 use crate::webhooks::headers::{self, HeaderVisibility};
 use crate::webhooks::overrides::RequestOverrides;
 use crate::webhooks::signatures;
@@ -29,6 +30,8 @@ pub struct RequestTemplate {
     /// The header that carries the event's type. `None` if the destination uses that name for an attribute.
     type_name: Option<HeaderName>,
     forwarding: TraceForwarding,
+    /// The service for which events are formatted as messages, if any.
+    pub(super) chat: Option<ChatService>,
 }
 
 /// The details of an event that are sent in a request's headers.
@@ -84,6 +87,7 @@ impl RequestTemplate {
             type_name: Some(type_name).filter(|name| !attributes.contains_key(name)),
             attributes,
             forwarding: TraceForwarding::from_settings(&config.settings),
+            chat: ChatService::from_name(config.settings.text(chat::FORMAT.name)),
         })
     }
 
@@ -136,7 +140,8 @@ impl RequestTemplate {
             headers.entry(name).or_insert(header(event.event_type)?);
         }
         self.forwarding.add_headers(event.trace, &mut headers);
-        headers.insert(CONTENT_TYPE, header(event.content_type)?);
+        let content_type = self.chat.map_or(event.content_type, |_| chat::CONTENT_TYPE);
+        headers.insert(CONTENT_TYPE, header(content_type)?);
         Ok(headers)
     }
 }

@@ -1,11 +1,12 @@
-//! `webhook`: sends an event's payload byte for byte, signed as the Standard Webhooks specification describes.
+//! `webhook`: sends an event's payload byte for byte, or as a chat message, with a Standard Webhooks signature.
 
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use http::header::USER_AGENT;
-use http::{HeaderValue, Method};
+use http::{HeaderValue, Method, StatusCode};
 use pushrail_model::time::Timestamp;
+use url::Url;
 
 use crate::adapter::{Adapter, DestinationClient, OutgoingEvent, SendFault};
 use crate::auth::oauth::{self, OAuthClient};
@@ -14,16 +15,19 @@ use crate::auth::tokens;
 use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
 use crate::net::client_certificate::{self, alerts};
 use crate::net::trust;
-use crate::net::{HttpRequest, OutboundNetwork, SendError};
+use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
 use crate::retry_statuses;
 use crate::settings::value_type::{MapFormat, ValueType};
-use crate::settings::values::ValidatedConfig;
+use crate::settings::values::{FieldValues, ValidatedConfig};
 use crate::settings::{Credential, InvalidField};
 use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec};
+use crate::timeout;
 use crate::trace_forwarding;
 use crate::webhooks::GONE;
+use crate::webhooks::chat;
 use crate::webhooks::headers::{self, HeaderVisibility};
 use crate::webhooks::request_template::{EventHeaderValues, RequestTemplate};
+use crate::webhooks::secret_url;
 use crate::webhooks::signatures::{self, WebhookSigner};
 
 pub(super) const HEADERS: &str = "an object of up to 32 header names and values, 6 KiB in total";
@@ -77,6 +81,8 @@ pub(super) static SPEC: AdapterSpec = AdapterSpec {
         signatures::HEADER_PREFIX,
         signatures::SIGNATURE_HEADERS,
         signatures::SIGNED_TEXT,
+        chat::FORMAT,
+        secret_url::FIELD,
         retry_statuses::FIELD,
         trace_forwarding::FIELD,
         oauth::TOKEN_URL,
@@ -84,6 +90,7 @@ pub(super) static SPEC: AdapterSpec = AdapterSpec {
         oauth::AUDIENCE,
         oauth::TOKEN_PARAMETERS,
         trust::CA_CERTIFICATE,
+        timeout::FIELD,
     ],
     neutral_settings: &[
         "method",
@@ -92,6 +99,8 @@ pub(super) static SPEC: AdapterSpec = AdapterSpec {
         "header_prefix",
         "signature_headers",
         "signed_text",
+        "format",
+        "secret_url",
         "retry_statuses",
         "forward_trace_context",
         "scope",
@@ -122,6 +131,7 @@ pub(super) static SPEC: AdapterSpec = AdapterSpec {
         oauth::CLIENT_SECRET,
         client_certificate::CERTIFICATE,
         client_certificate::KEY,
+        secret_url::FULL_URL,
     ],
     batch: BatchLimits::SINGLE,
     rate: 0,
@@ -145,6 +155,7 @@ impl Adapter for Webhook {
         Ok(Arc::new(HttpDestinationClient {
             kind: WebhookClient {
                 template: RequestTemplate::from_config(config)?,
+                secret_url: secret_url::from_config(config)?,
                 signer,
                 client: OAuthClient::from_config(config, net)?,
             },
@@ -157,6 +168,10 @@ impl Adapter for Webhook {
             return credential;
         }
         credential.with_field("secret", SigningSecret::generate().to_text())
+    }
+
+    fn secret_parts(&self, credential: &FieldValues) -> Vec<String> {
+        secret_url::secret_parts(credential)
     }
 
     fn format_3_fields(&self) -> &'static [&'static str] {
@@ -175,14 +190,28 @@ impl Adapter for Webhook {
 /// A configured webhook.
 struct WebhookClient {
     template: RequestTemplate,
+    /// The real URL, if the template's URL is masked.
+    secret_url: Option<Url>,
     signer: WebhookSigner,
     /// Provides OAuth tokens, if `token_url` is set.
     client: Option<OAuthClient>,
 }
 
+impl WebhookClient {
+    /// Returns the URL to send to. A URL that a transform has changed gets no part of the secret one.
+    fn unmask(&self, url: &Url) -> Url {
+        let secret = self.secret_url.as_ref().filter(|_| *url == self.template.url);
+        secret.unwrap_or(url).clone()
+    }
+}
+
 impl HttpDestination for WebhookClient {
     fn accepts_any_body(&self) -> bool {
         true
+    }
+
+    fn status_in_body(&self, response: &HttpResponse) -> Option<StatusCode> {
+        self.template.chat?.status_in_body(&response.excerpt)
     }
 
     fn build_request(&self, batch: &[OutgoingEvent<'_>]) -> Result<HttpRequest, SendFault> {
@@ -198,17 +227,25 @@ impl HttpDestination for WebhookClient {
             trace: dispatch.details.trace.as_deref(),
         };
         let (method, url) = self.template.method_and_url(dispatch.overrides);
+        let mut url = self.unmask(url);
+        let body = match self.template.chat {
+            Some(service) => {
+                service.complete_url(&mut url);
+                service.format_message(dispatch)
+            }
+            None => dispatch.body.clone(),
+        };
 
         // Order: the signature headers are inserted last, so that no custom header can replace them.
         let mut headers = self.template.unsigned_headers(event, dispatch.overrides)?;
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         self.signer
-            .sign(&mut headers, &dispatch.event_id, timestamp, &dispatch.body)?;
+            .sign(&mut headers, &dispatch.event_id, timestamp, &body)?;
         Ok(HttpRequest {
             method: method.clone(),
-            url: url.clone(),
+            url,
             headers,
-            body: dispatch.body.clone(),
+            body,
         })
     }
 
@@ -218,7 +255,7 @@ impl HttpDestination for WebhookClient {
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         HttpRequest {
             method: Method::HEAD,
-            url: self.template.url.clone(),
+            url: self.unmask(&self.template.url),
             headers,
             body: bytes::Bytes::new(),
         }

@@ -292,11 +292,12 @@ fn example_destination(adapter: &dyn Adapter) -> pushrail_model::destination::De
 /// Returns a JSON object with a member for each of `fields`. Each member is set to `value`. If `value` is empty, each
 /// member is set to its field's example instead.
 pub(crate) fn json_for_fields(fields: &[FieldSpec], value: &str) -> String {
-    // The examples have no client certificate, because the test receivers do not use TLS.
-    let is_certificate = |field: &FieldSpec| matches!(field.name, "client_certificate" | "client_key");
+    // The examples have no client certificate, because the test receivers do not use TLS. They have no secret
+    // URL, because it would replace the receiver's URL.
+    let omitted = ["client_certificate", "client_key", "secret_url", "full_url"];
     let pairs: Vec<String> = fields
         .iter()
-        .filter(|field| !value.is_empty() || !is_certificate(field))
+        .filter(|field| !value.is_empty() || !omitted.contains(&field.name))
         .map(|field| match value {
             "" if field.example.starts_with("{\"") => format!(r#""{}":{}"#, field.name, field.example),
             "" => format!(

@@ -49,6 +49,22 @@ async fn send_and_render_result(
 }
 
 #[tokio::test]
+async fn secret_url_is_sent_whole_and_redacted_in_parts() {
+    for kind in ["webhook", "cloudevents"] {
+        let receiver = start_echoing_receiver(|seen| format!("{} Zk3vT9 q8/Lw2Xr", seen.line.trim())).await;
+        let origin = format!("http://{}", receiver.address);
+        let target = "/in/Zk3vT9?v=1&sig=q8%2FLw2Xr";
+        let settings = json!({ "url": format!("{origin}/***"), "secret_url": true });
+        let credential = json!({ "secret": "plain:unused", "full_url": format!("{origin}{target}") });
+
+        let reply = send_and_render_result(kind, settings, credential).await;
+
+        assert!(receiver.requests()[0].line.contains(target));
+        assert!(!reply.contains("Zk3vT9") && !reply.contains("Lw2Xr"), "{reply}");
+    }
+}
+
+#[tokio::test]
 async fn http_adapters_redact_echoed_secrets() {
     for adapter in registry::all_adapters()
         .iter()
@@ -56,7 +72,7 @@ async fn http_adapters_redact_echoed_secrets() {
     {
         let secrets = adapter.spec().credential.iter().filter(|field| {
             let is_pem = field.example.starts_with("-----");
-            let is_sent = !is_pem && !["secret", "connection_string"].contains(&field.name);
+            let is_sent = !is_pem && !["secret", "connection_string", "full_url"].contains(&field.name);
             matches!(field.form, ValueType::Secret(_)) && is_sent && adapter.spec().kind != "webhook"
         });
         for secret in secrets.map(|field| field.example) {

@@ -63,6 +63,7 @@ fn render_request(input: &str) -> String {
     let event: EventId = line("event").parse().unwrap();
     let configured = WebhookClient {
         template: request_template(line("url"), input),
+        secret_url: None,
         signer: WebhookSigner::from_secrets(
             line("secret")
                 .split(' ')
@@ -108,6 +109,7 @@ fn render_request(input: &str) -> String {
 fn webhook_sends_one_event_per_request() {
     let configured = WebhookClient {
         template: request_template("https://example.com", ""),
+        secret_url: None,
         signer: WebhookSigner::from_secrets(vec![SigningSecret::generate()]),
         client: None,
     };

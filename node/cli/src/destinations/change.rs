@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use crate::change_args::{VersionFlag, linearizable_consistency};
 use crate::connection_args::{RequestIdFlag, TenantFlag, parse_non_empty};
 use crate::destinations::create::{
-    insert_setting, parse_json_object, print_with_credential, read_credential,
+    insert_secret_url, insert_setting, parse_json_object, print_with_credential, read_credential,
 };
 use crate::destinations::field_args::FieldArgs;
 use crate::error::CliError;
@@ -30,6 +30,10 @@ pub(crate) struct UpdateArgs {
     /// New URL to deliver to. Short for --set url=URL
     #[arg(long, value_parser = parse_non_empty)]
     url: Option<String>,
+    /// File with a webhook URL that contains a secret, or - for stdin. Its path and query are never shown. Short for
+    /// --url URL --set secret_url=true
+    #[arg(long, value_name = "FILE", conflicts_with = "url")]
+    secret_url_file: Option<PathBuf>,
     /// Change a setting, such as table=events. Use a dot for a nested field, such as batch.wait=5s. Can be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = input::parse_name_value)]
     set: Vec<(String, String)>,
@@ -106,13 +110,16 @@ async fn fetch_current_destination(
 }
 
 impl UpdateArgs {
-    /// Returns the settings from `--settings-file` and `--url` as a JSON object, or `None` if neither flag was given.
+    /// Returns the settings from `--settings-file` and the URL flags as a JSON object, or `None` if none was given.
     fn settings_json(&self) -> Result<Option<String>, CliError> {
         let mut settings = match &self.settings_file {
             Some(path) => parse_json_object(&input::read_text(path)?, "settings")?,
-            None if self.url.is_none() => return Ok(None),
+            None if self.url.is_none() && self.secret_url_file.is_none() => return Ok(None),
             None => Map::new(),
         };
+        if let Some(path) = &self.secret_url_file {
+            insert_secret_url(&mut settings, path)?;
+        }
         if let Some(url) = &self.url {
             settings.insert("url".to_owned(), json!(url));
         }

@@ -104,6 +104,13 @@ pub(super) fn insert_setting(settings: &mut Map<String, Value>, kind: &str, name
     settings.insert(object.to_owned(), Value::Object(members));
 }
 
+/// Sets the URL to the contents of a file, and marks it as a secret.
+pub(super) fn insert_secret_url(settings: &mut Map<String, Value>, path: &Path) -> Result<(), CliError> {
+    settings.insert("url".to_owned(), json!(input::read_text(path)?.trim()));
+    settings.insert("secret_url".to_owned(), json!(true));
+    Ok(())
+}
+
 /// Reads a credential from one of two files. The file at `credential_file` has the credential's full JSON object, and
 /// the file at `secret` has only the secret. Returns an empty string if neither path is given.
 pub(super) fn read_credential(

@@ -172,6 +172,7 @@ pub(super) fn detail_rows(destination: &Destination) -> Vec<(&'static str, Strin
             "rate limit",
             match destination.rate_limit {
                 0 => "none".to_owned(),
+                1 => "1 event per second".to_owned(),
                 rate_limit => format!("{rate_limit} events per second"),
             },
         ),

@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::{Map, Value, json};
 
 use crate::connection_args::parse_non_empty;
-use crate::destinations::create::{insert_setting, parse_json_object, read_credential};
+use crate::destinations::create::{insert_secret_url, insert_setting, parse_json_object, read_credential};
 use crate::error::CliError;
 use crate::input;
 
@@ -16,6 +16,10 @@ pub(crate) struct SettingArgs {
     /// URL to deliver to. Short for --set url=URL
     #[arg(long, value_parser = parse_non_empty)]
     url: Option<String>,
+    /// File with a webhook URL that contains a secret, or - for stdin. Its path and query are never shown. Short for
+    /// --url URL --set secret_url=true
+    #[arg(long, value_name = "FILE", conflicts_with = "url")]
+    secret_url_file: Option<PathBuf>,
     /// A setting of the destination type, such as table=events or batch.wait=5s. Can be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = input::parse_name_value)]
     set: Vec<(String, String)>,
@@ -37,6 +41,9 @@ impl SettingArgs {
             Some(path) => parse_json_object(&input::read_text(path)?, "settings")?,
             None => Map::new(),
         };
+        if let Some(path) = &self.secret_url_file {
+            insert_secret_url(&mut settings, path)?;
+        }
         if let Some(url) = &self.url {
             settings.insert("url".to_owned(), json!(url));
         }

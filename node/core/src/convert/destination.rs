@@ -52,7 +52,7 @@ pub(crate) fn change_log_fields(
 /// destination type. 0 means no limit.
 pub(crate) fn effective_rate_limit(spec: &DestinationSpec) -> u32 {
     match spec.rate_limit {
-        0 => registry::find_adapter(&spec.kind).map_or(0, |adapter| adapter.spec().rate),
+        0 => registry::default_rate_limit(spec),
         configured => configured,
     }
 }

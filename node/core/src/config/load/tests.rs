@@ -141,6 +141,13 @@ fn invalid_value_error_lists_allowed_values() {
         ("insecure_listen=yes", "true or false"),
         ("raft.election_min=150ms", "at least twice raft.heartbeat"),
         ("raft.election_max=400ms", "more than raft.election_min"),
+        (
+            "delivery.attempt_timeout_max=5s",
+            "at least delivery.attempt_timeout",
+        ),
+        ("webhook_defaults.retry_waits=5s,8d", "at most 7d each"),
+        ("webhook_defaults.retry_window=8d", "from 1s to 7d"),
+        ("webhook_defaults.retry_statuses=200", "from 300 to 999"),
         ("delivery.connect_timeout=30s", "at most delivery.attempt_timeout"),
         ("egress.proxy=proxy.internal:3128", "http://host:port"),
         ("egress.proxy=https://proxy.internal:3128", "http://host:port"),

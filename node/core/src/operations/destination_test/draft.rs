@@ -44,6 +44,7 @@ impl ApiOperations {
             "event_type",
             &or_default(&request.event_type, sender.event_type()),
         );
+        self.add_default_webhook_settings(&request.kind, &mut request.settings)?;
         let spec = spec_from_request(
             &request.kind,
             &request.settings,
@@ -51,9 +52,7 @@ impl ApiOperations {
             &mut validator,
         );
         if registry::find_adapter(&spec.kind).is_some() {
-            validator.collect_adapter_errors(
-                registry::open_destination_client(&spec, self.outbound_network()).map(|_| ()),
-            );
+            self.validate_with_adapter(b"", &spec, &mut validator);
         }
         let ((tenant, id), event_type) = validator.into_result(tenant.zip(id).zip(event_type))?;
         self.check_format_supports_fields(&spec)?;

@@ -1,5 +1,5 @@
-//! Updates a destination on behalf of the console or the portal. If such an update would send a stored secret to a
-//! different place, the user must enter that secret again.
+//! Updates a destination together with its credential, for the console, the portal and changes of a secret URL. If an
+//! update from the console or the portal would send a stored secret to a different place, the user must enter it again.
 //!
 //! Invariant: the new settings and the new credential are applied in one log entry, and previous credentials expire
 //! with that entry. No attempt or test therefore combines the old secret with the new address.
@@ -7,7 +7,6 @@
 use pushrail_adapters::registry;
 use pushrail_adapters::secret_exposure::SecretExposingChange;
 use pushrail_adapters::settings::Credential;
-use pushrail_adapters::spec::DestinationFamily;
 use pushrail_api::v1::UpdateDestinationRequest;
 use pushrail_machine::command::{Command, RotateCredential, UpdateDestination};
 use pushrail_model::destination::{Destination, DestinationSpec};
@@ -20,6 +19,7 @@ use tokio::time::Instant;
 
 use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
+use crate::operations::settings::lookup::ObjectChangeRequest;
 use crate::operations::settings::validator::FieldValidator;
 
 /// Marks a call as coming from the console or the portal. It is a request extension, so no external caller can set it.
@@ -57,16 +57,17 @@ pub(super) struct ReplacementCredential {
 }
 
 impl ApiOperations {
-    /// Applies the requested changes. If they affect where or how a stored secret is sent, checks that the secret was
-    /// entered again.
-    pub(super) fn apply_console_update(
+    /// Applies the requested changes and the `entered` credential fields. If a console's changes affect where or how a
+    /// stored secret is sent, checks that the secret was entered again.
+    pub(super) fn apply_update_with_credential(
         &self,
         tenant: &TenantId,
         current: &Destination,
         request: &UpdateDestinationRequest,
-        console: &ConsoleCallMarker,
+        entered: &str,
+        console: Option<&ConsoleCallMarker>,
     ) -> Result<(DestinationSpec, Option<ReplacementCredential>), ApiError> {
-        let entered = parse_credential(console.credential.as_bytes())?;
+        let entered = parse_credential(entered.as_bytes())?;
         let stored = || parse_credential(&self.open_credential(tenant, current)?);
         let mut candidate = current.clone();
         if !entered.is_empty() {
@@ -79,13 +80,12 @@ impl ApiOperations {
         if !entered.is_empty() {
             self.check_settings(tenant, &candidate, &spec)?;
         }
-        let redirect = SecretExposingChange::from_change(&current.spec, &spec);
+        let redirect = console.and_then(|_| SecretExposingChange::from_change(&current.spec, &spec));
         if let Some(redirect) = &redirect {
             check_secrets_reentered(redirect, &stored()?, &entered)?;
         }
         // Webhooks use previous credentials only to sign requests. Other destination types send them to the receiver.
-        let only_signs = registry::find_adapter(&spec.kind)
-            .is_some_and(|adapter| adapter.spec().family == DestinationFamily::Webhooks);
+        let only_signs = registry::is_webhook_type(&spec.kind);
         let ends_previous = redirect.is_some() && !only_signs && !current.previous.is_empty();
         // If a webhook has previous signing secrets, keep them by rotating with the smallest nonzero overlap. An
         // overlap of zero would expire them. The exception is a destination that already has the maximum number of
@@ -98,6 +98,28 @@ impl ApiOperations {
             overlap: Span(keeps_previous.into()),
         });
         Ok((spec, replacement))
+    }
+
+    /// Fails if an update's request id was already used with other credential fields than `entered`. The state machine
+    /// cannot detect that, because it stores no hash of credentials.
+    pub(super) fn check_credential_was_stored(
+        &self,
+        proposed: &AppliedProposal,
+        change: &ObjectChangeRequest,
+        current: &Destination,
+        entered: &str,
+    ) -> Result<(), ApiError> {
+        if let Response::Destination { version, .. } = proposed.response
+            && version + 1 == current.credential_version
+            && let Ok(stored) = self.open_credential(&change.tenant, current)
+            && !parse_credential(&stored)?.contains_all(&parse_credential(entered.as_bytes())?)
+        {
+            return Err(ApiError::AlreadyExists {
+                object_type: "request".to_owned(),
+                id: change.request_id.clone(),
+            });
+        }
+        Ok(())
     }
 
     /// Proposes an update and a credential rotation in one log entry. The rotation is built so that the state machine

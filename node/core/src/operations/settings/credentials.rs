@@ -3,10 +3,10 @@
 
 use bytes::Bytes;
 use pushrail_adapters::net::client_certificate;
-use pushrail_adapters::registry;
+use pushrail_adapters::{registry, timeout};
 use pushrail_machine::query;
 use pushrail_model::destination::{Destination, DestinationSpec};
-use pushrail_model::format::FORMAT_V3;
+use pushrail_model::format::{FORMAT_V3, FORMAT_V4};
 use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::response::Response;
 use pushrail_model::time::Timestamp;
@@ -68,26 +68,47 @@ impl ApiOperations {
             ..patched.clone()
         };
         let mut validator = FieldValidator::default();
-        validator
-            .collect_adapter_errors(registry::open_destination_client(&spec, &self.inner.net).map(|_| ()));
+        self.validate_with_adapter(&current.spec.settings, &spec, &mut validator);
         validator.into_result(Some(()))?;
         self.check_format_supports_fields(&spec)?;
         self.require_issuer_if_keyless(&spec)
     }
 
+    /// Validates settings and a decrypted credential. `previous` has the settings that they replace, if any.
+    pub(in crate::operations) fn validate_with_adapter(
+        &self,
+        previous: &[u8],
+        spec: &DestinationSpec,
+        validator: &mut FieldValidator,
+    ) {
+        let net = &self.inner.net;
+        // Order: check the node's maximum timeout first, because the adapter's error would name a higher limit.
+        let checked = timeout::check_change(previous, &spec.settings, net);
+        validator.collect_adapter_errors(
+            checked.and_then(|()| registry::open_destination_client(spec, net).map(drop)),
+        );
+    }
+
     /// Checks that the cluster's data format supports these settings and this decrypted credential, so that every node
     /// can use them.
     pub(crate) fn check_format_supports_fields(&self, spec: &DestinationSpec) -> Result<(), ApiError> {
+        if let Some(field) = registry::field_requiring_format_4(spec) {
+            return self.require_format(FORMAT_V4, field);
+        }
         registry::field_requiring_format_3(spec).map_or(Ok(()), |field| self.require_format_v3(field))
     }
 
     /// Checks that the cluster has reached data format 3. `field` is the request field whose value requires that
     /// format.
     pub(super) fn require_format_v3(&self, field: &'static str) -> Result<(), ApiError> {
+        self.require_format(FORMAT_V3, field)
+    }
+
+    fn require_format(&self, needed: u32, field: &'static str) -> Result<(), ApiError> {
         match query::data_format(&self.replica().view())? {
-            current if current < FORMAT_V3 => Err(ApiError::FieldNeedsFormat {
+            current if current < needed => Err(ApiError::FieldNeedsFormat {
                 field,
-                needed: FORMAT_V3,
+                needed,
                 current,
             }),
             _ => Ok(()),

@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use pushrail_adapters::registry;
 use pushrail_adapters::settings::Settings;
+use pushrail_adapters::webhooks::secret_url;
 use pushrail_api::v1::{CreateDestinationRequest, UpdateDestinationRequest};
 use pushrail_machine::command::{
     Command, DesiredState, PutDestination, RemoveDestination, SetDestinationState, UpdateDestination,
@@ -60,6 +61,7 @@ impl ApiOperations {
         let subscription = request.subscription.take();
         let subscription =
             subscription.and_then(|supplied| routes::validate_subscription(&mut validator, supplied, &parts));
+        self.add_webhook_defaults(&mut request)?;
         let plain = spec_from_request(
             &request.kind,
             &request.settings,
@@ -69,9 +71,7 @@ impl ApiOperations {
         let plain = DestinationFields::from(&request).apply_to(plain, &mut validator);
         // Skip this check for an unknown destination type, which was already reported above.
         if registry::find_adapter(&plain.kind).is_some() {
-            validator.collect_adapter_errors(
-                registry::open_destination_client(&plain, &self.inner.net).map(|_| ()),
-            );
+            self.validate_with_adapter(b"", &plain, &mut validator);
         }
         let (tenant, id) = validator.into_result(tenant.zip(id))?;
         self.check_format_supports_fields(&plain)?;
@@ -170,15 +170,14 @@ impl ApiOperations {
             request_id,
         };
         let current = self.current_destination(&change, &id, deadline).await?;
-        let changed = match &mut console {
-            Some(console) => {
-                console.extract_url_credentials(&current.spec.kind, &mut request)?;
-                self.apply_console_update(&tenant, &current, &request, console)
-            }
-            None => self
-                .apply_update(&tenant, &current, &request)
-                .map(|spec| (spec, None)),
-        };
+        let mut entered = String::new();
+        if let Some(console) = &mut console {
+            console.extract_url_credentials(&current.spec.kind, &mut request)?;
+            entered.clone_from(&console.credential);
+        }
+        let content_hash = extract_secret_url_and_hash(&current.spec, &mut request, &mut entered);
+        let changed =
+            self.apply_update_with_credential(&tenant, &current, &request, &entered, console.as_ref());
         let (spec, replacement) = match changed {
             Ok(changed) => changed,
             // Ignore the validation error, because an earlier copy of this request was already applied. The state
@@ -187,12 +186,6 @@ impl ApiOperations {
             Err(_) if self.find_earlier_request(&change, deadline).await?.is_some() => (current.spec, None),
             Err(error) => return Err(error),
         };
-        let content_hash = convert::request_content_hash(&UpdateDestinationRequest {
-            version: 0,
-            request_id: String::new(),
-            settings: request.settings.as_deref().map(canonical_settings_json),
-            ..request.clone()
-        });
         let update = UpdateDestination {
             tenant: tenant.clone(),
             id: id.clone(),
@@ -201,7 +194,7 @@ impl ApiOperations {
                 ..spec
             },
             version: request.version,
-            request_id: change.request_id,
+            request_id: change.request_id.clone(),
             content_hash,
             actor: Some(actor),
         };
@@ -219,6 +212,7 @@ impl ApiOperations {
         let current = self
             .read_back_destination(&proposed, deadline, &tenant, id)
             .await?;
+        self.check_credential_was_stored(&proposed, &change, &current, &entered)?;
         Ok((current, proposed.token))
     }
 
@@ -362,15 +356,17 @@ impl ApiOperations {
 }
 
 /// Builds the spec of a new destination from the type, settings and credential that the caller provided. If the URL
-/// contains a user name and password, they are moved to `credential`. The spec also includes the credential fields that
-/// Pushrail generates.
+/// contains a user name and password, they are moved to `credential`, and so is a secret URL. The spec also includes
+/// the credential fields that Pushrail generates.
 pub(crate) fn spec_from_request(
     kind: &str,
     settings: &str,
     credential: &mut String,
     validator: &mut FieldValidator,
 ) -> DestinationSpec {
-    let settings = match registry::move_url_credentials(kind, settings, credential) {
+    let moved = registry::move_url_credentials(kind, settings, credential)
+        .or_else(|| secret_url::move_to_credential(kind, b"", settings, credential));
+    let settings = match moved {
         Some((settings, separated)) => {
             *credential = separated;
             canonical_settings_json(&settings)
@@ -393,6 +389,32 @@ pub(crate) fn spec_from_request(
         settings: Bytes::from(settings),
         ..DestinationSpec::default()
     }
+}
+
+/// Moves a secret URL from an update into the credential fields `entered`. Returns the hash that a repeat of the update
+/// must match, which covers neither that secret nor anything that was filled in from the `current` settings.
+fn extract_secret_url_and_hash(
+    current: &DestinationSpec,
+    request: &mut UpdateDestinationRequest,
+    entered: &mut String,
+) -> u128 {
+    let mut hashed = request.settings.as_deref().map(canonical_settings_json);
+    if let Some(settings) = &mut request.settings
+        && let Some(moved) =
+            secret_url::move_to_credential(&current.kind, &current.settings, settings, entered)
+    {
+        // The settings stay the same if the update makes the URL public.
+        if hashed.as_ref() != Some(&moved.0) {
+            hashed = Some(secret_url::mask_in_settings(settings));
+        }
+        (*settings, *entered) = moved;
+    }
+    convert::request_content_hash(&UpdateDestinationRequest {
+        version: 0,
+        request_id: String::new(),
+        settings: hashed,
+        ..request.clone()
+    })
 }
 
 /// Normalizes the JSON of settings, so that a repeated request is recognized even if it is formatted differently.
