@@ -78,6 +78,11 @@ pub(crate) trait HttpDestination: Send + Sync {
         false
     }
 
+    /// Returns the real status of a response, for a service that reports it in the body.
+    fn status_in_body(&self, _response: &HttpResponse) -> Option<StatusCode> {
+        None
+    }
+
     /// Extracts the provider's error code from a response, if the type's protocol has one. Performs no I/O.
     fn error_code(&self, _response: &HttpResponse) -> Option<String> {
         None
@@ -152,6 +157,7 @@ impl<K: HttpDestination> HttpDestinationClient<K> {
                 // Order: decompress before masking, because a secret cannot be found in a compressed body.
                 excerpt::decode_body_excerpt(&mut response, self.kind.response_bytes_max());
                 body = response.excerpt.clone();
+                response.status = self.kind.status_in_body(&response).unwrap_or(response.status);
                 self.kind.redact_tokens(&mut response);
                 redactor.redact_response(&mut response);
                 let code = self.kind.error_code(&response);
