@@ -182,6 +182,20 @@ fn waits_are_found_among_events_scheduled_for_later() {
 }
 
 #[test]
+fn time_behind_earlier_event_counts_as_waiting() {
+    let mut machine = machine_in_format(FORMAT_V4);
+    let [first, second] =
+        [(); 2].map(|()| publish_with(&mut machine, |event| event.details.ordering_key = "a".into()));
+    machine.time = machine.time.plus(Span::HOUR);
+
+    record_attempt(&mut machine, first, Outcome::Delivered, Verdict::Settle);
+    retry_in_an_hour(&mut machine, second);
+    deliver_one(&mut machine);
+
+    assert_eq!(inputs(&machine).evaluate(), (Health::Degraded, Reason::Retrying));
+}
+
+#[test]
 fn high_failure_rate_is_reported_once() {
     let mut machine = machine_in_format(FORMAT_V4);
     let mut reported = Vec::new();

@@ -69,14 +69,27 @@ pub(super) fn sample(
         rows.extend(list_from(NEVER)?);
     }
     let mut waits = Waits::default();
+    let mut retried_with_key = BTreeSet::new();
     for (due, seq) in rows {
         let delivery = tables::get(read, &due::delivery_key(queue, seq))?;
-        let waited = delivery.map_or(Span::ZERO, |delivery| now.since(delivery.first_due));
+        let Some(delivery) = delivery else { continue };
+        if delivery.order_group.is_some() && delivery.run.0 == 1 && delivery.attempts_made > 0 {
+            retried_with_key.insert(seq);
+        }
+        let waited = now.since(delivery.first_due);
         waits.overdue = waits.overdue.max(now.since(due));
         waits.longest = waits.longest.max(waited);
         if due == NEVER {
             waits.behind = waits.behind.max(Some((waited, seq)));
         }
+    }
+    // `first_due` leaves out the time behind earlier events. Events are large, so read only the oldest one.
+    let partition = queue.shard.partition();
+    if let Some(seq) = retried_with_key.pop_first()
+        && let Some(event) = events::get(read, queue.tenant, EventId { partition, seq })?
+    {
+        let deliver_at = event.new.details.deliver_at.unwrap_or(event.accepted);
+        waits.longest = waits.longest.max(now.since(deliver_at.max(event.accepted)));
     }
     Ok(waits)
 }
