@@ -154,7 +154,8 @@ async fn offer_and_serve(
                     .files
                     .get(prefix.file as usize)
                     .map_or(0, |(_, bytes)| *bytes);
-                transfer.throttle(prefix.length.min(file_bytes)).await;
+                // A checksum needs only a read, and resuming must be faster than starting again.
+                transfer.throttle(prefix.length.min(file_bytes) / 4).await;
                 run_blocking_io(move || source.prefix_checksum(&prefix)).await
             }
             // The receiver kept this many bytes from an earlier transfer.
