@@ -311,7 +311,7 @@ async fn pages_never_echo_entered_secrets() {
     for (kind, settings, credential, _) in destination_type_cases() {
         let add = format!("catalogue/{kind}");
         let credential = to_form_fields("credential.", &credential);
-        for (name, expected) in [("no name", 400), (kind, 200)] {
+        for (name, expected) in [("x".repeat(129).as_str(), 400), (kind, 200)] {
             let name = to_form_fields("", &json!({ "destination": name, "subscription.patterns": "**" }));
             let form = [name, to_form_fields("settings.", &settings), credential.clone()].concat();
             let (status, page) = fixture.portal.post_form(&add, &form).await;

@@ -16,7 +16,7 @@ const FILES: &[(&str, &str, &[u8])] = files! {
     "text/css; charset=utf-8": "console.css";
     "text/javascript; charset=utf-8": "main.js", "controls.js", "dom.js", "keys.js", "live.js", "refresh.js", "replay.js", "times.js";
     "text/javascript; charset=utf-8": "type-picker.js";
-    "text/javascript; charset=utf-8": "add.js", "setup.js";
+    "text/javascript; charset=utf-8": "add.js", "chat.js", "setup.js";
     "font/woff2": "plex-sans.woff2", "plex-mono.woff2";
     "text/plain; charset=utf-8": "OFL.txt";
     "image/svg+xml": "icon.svg", "portal.svg";

@@ -4,6 +4,7 @@
 use pushrail_api::v1::{FieldType, Kind};
 use tonic::Status;
 
+use crate::kind_fields;
 use crate::page_layout::PageResult;
 use crate::params::{Params, invalid_field_error};
 use crate::view::form::Form;
@@ -43,11 +44,14 @@ pub(super) fn redisplay_form_without_secrets(
 pub(super) fn strip_secrets(kind: &Kind, entered: &Params, stored: &Params) -> (Params, &'static str) {
     let mut values = entered.clone();
     let mut is_reset = false;
+    let has_secret_url =
+        entered.get("settings.secret_url") == "true" || kind_fields::selects_chat_format(entered);
     for (section, fields) in [("settings", &kind.settings), ("credential", &kind.credential)] {
         for field in fields {
             let name = format!("{section}.{}", field.name);
-            let is_secret =
-                section == "credential" && matches!(field.r#type(), FieldType::Secret | FieldType::Map);
+            let is_secret = (section == "credential"
+                && matches!(field.r#type(), FieldType::Secret | FieldType::Map))
+                || (has_secret_url && name == "settings.url");
             if entered.get(&name) != stored.get(&name) && (is_secret || may_have_secret(entered.get(&name))) {
                 values.set(&name, stored.get(&name));
                 is_reset = true;

@@ -2,6 +2,7 @@
 //! JSON. The functions are pure.
 
 use pushrail_api::v1::{FieldType, Kind, KindField, Presence};
+use pushrail_model::format::FORMAT_V4;
 use serde_json::{Map, Value};
 use tonic::Status;
 
@@ -60,9 +61,27 @@ pub(super) fn to_form_value(value: &Value) -> String {
 
 /// Removes the settings that the cluster does not offer at the moment. A setting in `stored` is kept, so that a
 /// destination can stop using it.
-pub(super) fn drop_unavailable_settings(kind: &mut Kind, stored: &JsonObject) {
-    kind.settings
-        .retain(|field| !field.unavailable || stored.contains_key(&field.name));
+pub(super) fn drop_unavailable_settings(kind: &mut Kind, stored: &JsonObject, data_format: u32) {
+    let needs_format_4 = |name: &str| {
+        matches!(
+            (kind.kind.as_str(), name),
+            ("webhook", "format") | (_, "secret_url" | "timeout")
+        )
+    };
+    kind.settings.retain(|field| {
+        let is_offered = !field.unavailable && (data_format >= FORMAT_V4 || !needs_format_4(&field.name));
+        is_offered || stored.contains_key(&field.name)
+    });
+}
+
+/// Whether a form selects a chat service's message format.
+pub(super) fn selects_chat_format(form: &Params) -> bool {
+    is_chat_format(form.get("settings.format"))
+}
+
+/// Whether a value of the setting `format` names a chat service.
+pub(super) fn is_chat_format(format: &str) -> bool {
+    matches!(format, "slack" | "teams" | "discord")
 }
 
 /// Builds a destination type's form fields in two groups: main and advanced. Required fields come first in the main
@@ -84,10 +103,11 @@ pub(super) fn build_main_and_advanced_inputs(
 /// Builds the form's fields. Each is named after its path, such as `settings.batch.events`.
 pub(super) fn build_inputs(prefix: &str, fields: &[KindField]) -> Vec<Field> {
     let mut inputs = Vec::new();
-    // Skip the fields that exist only so that the API accepts a whole key file.
+    // Skip the fields that exist only so that the API accepts a whole key file. Also skip the field that
+    // stores a secret URL, which is entered like any other URL.
     for field in fields
         .iter()
-        .filter(|field| !field.description.starts_with("Not used"))
+        .filter(|field| !field.description.starts_with("Not used") && field.name != "full_url")
     {
         let path = format!("{prefix}.{}", field.name);
         let control = match field.r#type() {

@@ -12,6 +12,7 @@ mod browser_security;
 mod calls;
 mod credential_fields;
 mod curl;
+mod destination_name;
 mod entered_secrets;
 mod kind_fields;
 mod page_layout;

@@ -18,6 +18,7 @@ mod events;
 mod jobs;
 mod live;
 mod portal_settings;
+mod recent_attempts;
 mod recover;
 mod replay;
 mod replay_choices;

@@ -2,10 +2,12 @@
 //!
 //! Invariant: only templates write HTML, and they escape all strings. Therefore only templates are marked `HtmlSafe`.
 
+pub(super) mod advice;
 pub(super) mod backlog;
 pub(super) mod chart;
 pub(super) mod display;
 pub(super) mod form;
+pub(super) mod payload;
 pub(super) mod rules;
 pub(super) mod schema_fields;
 pub(super) mod table;

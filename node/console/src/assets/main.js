@@ -1,6 +1,7 @@
 // Starts the interactive parts of a page. Only the replay page requires JavaScript.
 
 import { startAdd } from "./add.js";
+import { startChatOffer } from "./chat.js";
 import { startControls } from "./controls.js";
 import { startKeys } from "./keys.js";
 import { startLive } from "./live.js";
@@ -23,6 +24,7 @@ for (const picker of document.querySelectorAll("[data-type-picker]")) startTypeP
 const prepared = document.querySelector("[data-setup]");
 if (prepared instanceof HTMLFormElement) startSetup(prepared);
 if (document.querySelector("#add")) startAdd();
+startChatOffer();
 if (document.querySelector("#keys")) startKeys();
 if (document.querySelector("#pause")) startLive();
 if (document.querySelector("#replay")) startReplay();

@@ -128,12 +128,18 @@ class Replay {
 
   draw() {
     const [first, last] = [Math.max(0, this.since.selectedIndex), this.until.selectedIndex];
-    const peak = Math.max(1, ...this.parts.map((part) => part.delivered + part.failed));
+    const peak = Math.max(2, ...this.parts.map((part) => part.delivered + part.failed));
+    // The axis ends at 2, 4, 6, 8 or 10 times a power of ten, so that its middle is a round number too.
+    const unit = 2 * 10 ** (String(peak - 1).length - 1);
+    const top = Math.ceil(peak / unit) * unit;
+    for (const [index, label] of this.form.querySelectorAll(".scale span").entries()) {
+      label.textContent = (top - (index * top) / 2).toLocaleString("en");
+    }
     for (const [index, bar] of this.bars.entries()) {
       const { delivered, failed } = this.parts[index];
       const [good, bad] = bar.querySelectorAll("b");
-      good.style.height = `${Math.ceil((delivered / peak) * 96)}%`;
-      bad.style.height = `${Math.ceil((failed / peak) * 96)}%`;
+      good.style.height = `${Math.ceil((delivered / top) * 100)}%`;
+      bad.style.height = `${Math.ceil((failed / top) * 100)}%`;
       bar.title = `${delivered} delivered, ${failed} failed`;
       bar.classList.toggle("in", index >= first && index <= last);
     }

@@ -31,6 +31,7 @@ export function localize(within) {
     const time = new Date(element.dateTime);
     element.title = element.dateTime;
     element.textContent = moment(time);
+    if (element.closest(".chart")) element.textContent = moment(time).replace(/(:\d\d):\d\d/, "$1");
     if (element.closest("#rows, #story") && element.textContent === clock.format(time)) {
       const fraction = document.createElement("small");
       fraction.textContent = `.${String(time.getMilliseconds()).padStart(3, "0")}`;

@@ -56,8 +56,9 @@ export function startTypePicker(picker) {
   });
   picker.addEventListener("change", ({ target }) => {
     if (!(target instanceof HTMLInputElement) || !target.checked) return count();
+    // "All events" does not include notices, so they can be selected together.
     if (target === all) clear();
-    else all.checked = false;
+    else if (!target.name.includes(":pushrail.")) all.checked = false;
     count();
   });
   tools.toggleAttribute("hidden", options.length < SEARCH_FROM);

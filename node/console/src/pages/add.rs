@@ -9,6 +9,7 @@ use pushrail_api::v1::{
 use pushrail_api::{failure, reasons};
 use tonic::Status;
 
+use crate::destination_name::DestinationName;
 use crate::page_layout::{self, PageReply, PageResult};
 use crate::pages::draft_test::{self, DraftDestinationTestResult};
 use crate::pages::setup::{self, SetupSteps};
@@ -17,7 +18,7 @@ use crate::params::Params;
 use crate::request::ConsoleRequest;
 use crate::view::form::{Field, Form, FormSection, InputControl};
 use crate::view::table::Table;
-use crate::view::{rules, type_names, type_picker};
+use crate::view::{display, rules, type_names, type_picker};
 use crate::{entered_secrets, kind_fields};
 
 const PATTERNS: &str = "subscription.patterns";
@@ -45,7 +46,11 @@ pub(super) async fn handle_add_destination_form(request: &ConsoleRequest, kind: 
         kind: kind.to_owned(),
     };
     let mut kind = request.call_api(api_request).await?.kind.unwrap_or_default();
-    kind_fields::drop_unavailable_settings(&mut kind, &kind_fields::JsonObject::new());
+    kind_fields::drop_unavailable_settings(
+        &mut kind,
+        &kind_fields::JsonObject::new(),
+        request.console.backend.data_format(),
+    );
     let known_types = route::load_known_event_types(request).await?;
     let mut test = None;
     let mut rejection = None;
@@ -101,7 +106,7 @@ pub(super) async fn handle_add_destination_form(request: &ConsoleRequest, kind: 
 fn build_form(request: &ConsoleRequest, kind: &Kind, known_types: Vec<EventType>) -> Form {
     let name = Field::new("destination", "Name", InputControl::Text)
         .required()
-        .with_hint("A name of your choice. It can contain letters, digits, `-`, `_` and `.`");
+        .with_hint("A name of your choice, such as \"My orders\".");
     let (mut main, advanced) = kind_fields::build_main_and_advanced_inputs(kind, "settings", &kind.settings);
     let (credential, optional) =
         kind_fields::build_main_and_advanced_inputs(kind, "credential", &kind.credential);
@@ -120,12 +125,19 @@ fn build_form(request: &ConsoleRequest, kind: &Kind, known_types: Vec<EventType>
             Vec::from_iter(request.allows_filters().then_some(filter)),
         );
     form.lead = kind.description.replace('`', "");
-    form.back = request.list_url("catalogue", &[]);
+    if request
+        .portal
+        .as_ref()
+        .is_none_or(|portal| portal.kinds.len() != 1)
+    {
+        form.back = request.list_url("catalogue", &[]);
+    }
     form
 }
 
 async fn create_destination(request: &ConsoleRequest, kind: &Kind) -> PageResult {
     let form = &request.params;
+    let name = DestinationName::from_form(form)?;
     let (settings, credential) = draft_test::read_settings_and_credential(kind, form)?;
     let patterns = type_picker::patterns_to_save(form, PATTERNS, &[])?;
     let mut lead = match patterns.as_slice() {
@@ -134,7 +146,7 @@ async fn create_destination(request: &ConsoleRequest, kind: &Kind) -> PageResult
         }
         few if few.len() <= 5 => format!(
             "The destination will receive new events of these types: {}.",
-            few.join(", ")
+            display::event_type_labels(few).join(", ")
         ),
         _ => "The destination will receive new events of the types that you selected.".to_owned(),
     };
@@ -142,7 +154,8 @@ async fn create_destination(request: &ConsoleRequest, kind: &Kind) -> PageResult
         lead.push_str(" Only events that match your filter are sent.");
     }
     let api_request = CreateDestinationRequest {
-        destination: form.get_trimmed("destination"),
+        destination: name.id,
+        description: name.description,
         kind: kind.kind.clone(),
         settings,
         credential,
@@ -162,7 +175,13 @@ async fn create_destination(request: &ConsoleRequest, kind: &Kind) -> PageResult
     };
     let id = created.destination.unwrap_or_default().destination;
     let title = format!("Destination {id} created");
-    let mut page = credential::render_new_credential(request, kind, &id, title, lead, &created.credential);
+    // A chat service does not verify signatures, so its signing secret is of no use.
+    let generated = if kind_fields::selects_chat_format(form) {
+        ""
+    } else {
+        &created.credential
+    };
+    let mut page = credential::render_new_credential(request, kind, &id, title, lead, generated);
     page.backfill = request.list_url("backfill", &[("destination", &id)]);
     page_layout::render_page(&page.title, &page)
 }

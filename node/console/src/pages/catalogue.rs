@@ -1,4 +1,4 @@
-//! The first step of adding a destination: the choice of its type.
+//! The first step of adding a destination: the choice of its type. It is skipped if only one type is offered.
 
 use askama::Template;
 use pushrail_api::v1::ListKindsRequest;
@@ -21,6 +21,9 @@ struct KindCard {
 
 pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
     let mut kinds = request.call_api(ListKindsRequest {}).await?.kinds;
+    if let [only] = kinds.as_slice() {
+        return page_layout::redirect(&request.object_url("catalogue", &only.kind));
+    }
     // List the webhook types first, because most users want a webhook.
     kinds.sort_by_key(|kind| {
         (

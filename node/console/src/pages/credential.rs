@@ -9,6 +9,7 @@ use crate::page_layout::{self, PageResult};
 use crate::pages::destination;
 use crate::params::Params;
 use crate::request::ConsoleRequest;
+use crate::view::display;
 use crate::view::form::{Field, Form, InputControl};
 use crate::{credential_fields, entered_secrets, kind_fields};
 
@@ -26,15 +27,11 @@ pub(super) struct NewCredentialPage {
 
 pub(super) async fn rotate(request: &ConsoleRequest, id: &str) -> PageResult {
     let (_, kind) = destination::load_with_kind(request, id).await?;
-    let mut fields = credential_fields::build_inputs(&kind.credential, "");
-    let overlap = Field::new("overlap", "Overlap", InputControl::Text).with_placeholder("24h");
-    let hint = "How long the previous credential stays valid, up to 7 days. `0s` invalidates it immediately.";
-    fields.push(overlap.with_hint(hint));
-    let mut form =
-        Form::new(format!("Rotate the credential of {id}"), "Rotate credential").with_section("", fields);
-    form.lead = "Fields that you leave empty keep their current values. The exception is a webhook's \
-                 signing secret, for which a new value is generated."
-        .to_owned();
+    let mut form = if has_generated_secret(&kind) {
+        signing_secret_form(id)
+    } else {
+        credential_form(id, &kind)
+    };
     form.back = request.object_url("destinations", id);
     if request.is_post() {
         save(request, id, &kind).await.or_else(|rejection| {
@@ -51,14 +48,47 @@ pub(super) async fn rotate(request: &ConsoleRequest, id: &str) -> PageResult {
     }
 }
 
+fn has_generated_secret(kind: &Kind) -> bool {
+    kind.credential
+        .iter()
+        .any(|field| field.presence() == Presence::Made)
+}
+
+/// Builds the confirmation for a new signing secret. The rest of a webhook's credential is on its edit form.
+fn signing_secret_form(id: &str) -> Form {
+    let secret = Field::new("credential.secret", "Your own secret", InputControl::Secret)
+        .with_hint(
+"A secret to use instead of a generated one. Unless it is in the Standard Webhooks format, put `plain:` \
+         before it.");
+    let mut form = Form::new(format!("Rotate the signing secret of {id}?"), "Rotate secret")
+        .with_collapsed_section("Options", vec![overlap_field("secret"), secret]);
+    form.lead =
+        "You will get a new secret. For 24 hours, requests are signed with both the old and the new secret, \
+                 so you have time to update your endpoint."
+            .to_owned();
+    form
+}
+
+fn credential_form(id: &str, kind: &Kind) -> Form {
+    let mut fields = credential_fields::build_inputs(&kind.credential, "");
+    fields.push(overlap_field("credential"));
+    let mut form =
+        Form::new(format!("Rotate the credential of {id}"), "Rotate credential").with_section("", fields);
+    form.lead = "Fields that you leave empty keep their current values.".to_owned();
+    form
+}
+
+fn overlap_field(noun: &str) -> Field {
+    let hint =
+        format!("How long the previous {noun} stays valid, up to 7 days. `0s` invalidates it immediately.");
+    Field::new("overlap", "Overlap", InputControl::Text)
+        .with_placeholder("24h")
+        .with_hint(&hint)
+}
+
 async fn save(request: &ConsoleRequest, id: &str, kind: &Kind) -> PageResult {
     let credential = credential_from_form(kind, &request.params)?;
-    if credential == "{}"
-        && !kind
-            .credential
-            .iter()
-            .any(|field| field.presence() == Presence::Made)
-    {
+    if credential == "{}" && !has_generated_secret(kind) {
         return Err(Status::invalid_argument(
             "enter a new value in at least one credential field",
         ));
@@ -71,12 +101,17 @@ async fn save(request: &ConsoleRequest, id: &str, kind: &Kind) -> PageResult {
         ..Default::default()
     };
     let response = request.call_api(api_request).await?;
-    let lead = "All new attempts use the new credential.".to_owned();
+    let noun = if has_generated_secret(kind) {
+        "signing secret"
+    } else {
+        "credential"
+    };
+    let lead = format!("All new attempts use the new {noun}.");
     let page = render_new_credential(
         request,
         kind,
         id,
-        format!("Credential of {id} rotated"),
+        format!("{} of {id} rotated", display::capitalize(noun)),
         lead,
         &response.credential,
     );

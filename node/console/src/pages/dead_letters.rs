@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use askama::Template;
 use pushrail_api::random_id;
 use pushrail_api::v1::{
-    Cause, DeadLetterCause, DeadLetterJobKind, ListDeadLetterCausesRequest, ListDeadLettersRequest,
-    StartDeadLetterJobRequest,
+    Cause, DeadLetter, DeadLetterCause, DeadLetterJobKind, ListDeadLetterCausesRequest,
+    ListDeadLettersRequest, StartDeadLetterJobRequest,
 };
 use tonic::Status;
 
@@ -71,9 +71,9 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
     let rows = found.dead_letters.iter().map(|letter| {
         Row::new([
             Cell::time(letter.died),
-            Cell::link(&letter.event_type, request.object_url("events", &letter.event)),
+            Cell::event_link(&letter.event_type, request.object_url("events", &letter.event)),
             Cell::text(&letter.destination),
-            Cell::State(BadgeStyle::Dead.badge(display::describe_failure(letter.status, letter.cause()))),
+            Cell::State(BadgeStyle::Dead.badge(describe_last_result(letter))),
             Cell::text(letter.attempts_made),
         ])
     });
@@ -98,6 +98,16 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
         request_id: random_id("console"),
     };
     page_layout::render_page("Dead letters", &page)
+}
+
+/// Describes why a dead letter failed. One that was never sent can have the cause of the destination's last failure.
+fn describe_last_result(letter: &DeadLetter) -> String {
+    let failure = display::describe_failure(letter.status, letter.cause());
+    if letter.not_sent && letter.cause() != Cause::Expired {
+        format!("not sent ({failure})")
+    } else {
+        failure
+    }
 }
 
 /// Counts dead letters by cause, with the largest group first. An empty `destination` means all destinations.

@@ -1,7 +1,8 @@
-//! The page of one destination: its health, statistics over time, routes and settings. From this page, a visitor can
-//! also test and pause the destination.
+//! The page of one destination: its URL, health, last error and recent attempts, and then its statistics, routes and
+//! settings. From this page, a visitor can also test and pause the destination.
 
 use askama::Template;
+use pushrail_api::v1::retry_policy::Waits;
 use pushrail_api::v1::{
     Destination, DestinationState, EventType, GetDestinationRequest, GetDestinationResponse, GetKindRequest,
     GetStatsRequest, Kind, PauseDestinationRequest, ResumeDestinationRequest, StatsRow,
@@ -12,11 +13,13 @@ use tonic::Status;
 
 use crate::kind_fields;
 use crate::page_layout::{self, PageResult};
+use crate::pages::recent_attempts::{self, LastError};
 use crate::pages::{dead_letters, destinations, route};
 use crate::params::invalid_field_error;
 use crate::request::ConsoleRequest;
 use crate::view::backlog::BacklogNotice;
-use crate::view::chart::{self, BarChart, TimeWindow};
+use crate::view::chart::{self, ChartWithAxes, TimeWindow};
+use crate::view::payload::PayloadView;
 use crate::view::table::{FilterForm, Table};
 use crate::view::widgets::{
     BadgeStyle, HeadlineMetrics, RequestResponseView, StatusBadge, TimeElement, to_micros,
@@ -29,6 +32,9 @@ struct DestinationPage<'a> {
     request: &'a ConsoleRequest,
     href: String,
     type_name: String,
+    address: String,
+    last_error: Option<LastError>,
+    attempts: Table,
     state: StatusBadge,
     reason: String,
     is_active: bool,
@@ -40,9 +46,8 @@ struct DestinationPage<'a> {
     lacks_example: bool,
     metrics: HeadlineMetrics,
     range: FilterForm,
-    since: TimeElement,
-    outcomes: BarChart,
-    latency: BarChart,
+    outcomes: ChartWithAxes,
+    latency: ChartWithAxes,
     causes: Table,
     routes: Table,
     route_warnings: Vec<String>,
@@ -199,17 +204,7 @@ async fn render(
             list("dead-letters", ""),
         ),
     ]);
-    let label = format!(
-        "Mean {}, slowest {}",
-        display::format_duration(total.mean),
-        display::format_duration(total.slowest)
-    );
-    let millis = |row: &StatsRow| {
-        (
-            u64::try_from(display::duration_from_proto(row.mean).as_millis().max(1)).unwrap_or_default(),
-            0,
-        )
-    };
+    let (attempts, last_error) = recent_attempts::load(request, &destination).await?;
     let causes = dead_letters::count_by_cause(request, id).await?;
     let known_types = route::load_known_event_types(request).await?;
     let tested_type = request.params.get_trimmed("event_type");
@@ -217,6 +212,9 @@ async fn render(
         request,
         href: request.object_url("destinations", id),
         type_name: type_names::display_name(&destination.kind).to_owned(),
+        address: destinations::address(&destination),
+        last_error,
+        attempts,
         state: StatusBadge::for_destination(&destination),
         reason: destination
             .health
@@ -230,9 +228,8 @@ async fn render(
         known_types,
         metrics,
         range: chart::time_range_dropdown(&request.params),
-        since: TimeElement::new(window.stats_request().since),
-        outcomes: destinations::outcomes_chart(window, &stats.rows),
-        latency: window.bar_chart(label, &stats.rows, millis),
+        outcomes: outcomes_chart(window, &stats.rows),
+        latency: latency_chart(window, &total, &stats.rows),
         causes: dead_letters::causes_table(request, &causes),
         routes: route::routes_table(request, &routes),
         route_warnings: route::collect_warnings(&routes),
@@ -244,15 +241,41 @@ async fn render(
     page_layout::render_page(id, &page)
 }
 
+fn outcomes_chart(window: TimeWindow, rows: &[StatsRow]) -> ChartWithAxes {
+    let describe = |row: &StatsRow| destinations::describe_outcomes(row.delivered, row.failed_attempts);
+    window.add_axes(destinations::outcomes_chart(window, rows), "", rows, describe)
+}
+
+fn latency_chart(window: TimeWindow, total: &StatsRow, rows: &[StatsRow]) -> ChartWithAxes {
+    let describe = |row: &StatsRow| {
+        format!(
+            "Mean {}, slowest {}",
+            display::format_duration(row.mean),
+            display::format_duration(row.slowest)
+        )
+    };
+    let millis = |row: &StatsRow| {
+        let mean = u64::try_from(display::duration_from_proto(row.mean).as_millis()).unwrap_or_default();
+        (mean.max(row.mean.is_some().into()), 0)
+    };
+    window.add_axes(
+        window.bar_chart(describe(total), rows, millis),
+        " ms",
+        rows,
+        describe,
+    )
+}
+
 fn settings_rows(destination: &Destination) -> Vec<(String, String)> {
     let own = kind_fields::parse_object(&destination.settings)
         .into_iter()
-        .map(|(name, value)| (name, kind_fields::to_form_value(&value)));
+        .map(|(name, value)| (name.replace('_', " "), kind_fields::to_form_value(&value)));
     let common = [
         (
             "retry window",
             display::format_duration(destination.retry.as_ref().and_then(|retry| retry.window)),
         ),
+        ("retry schedule", describe_retry_waits(destination)),
         ("concurrency", destination.concurrency.to_string()),
         (
             "rate limit",
@@ -268,31 +291,45 @@ fn settings_rows(destination: &Destination) -> Vec<(String, String)> {
         .collect()
 }
 
+fn describe_retry_waits(destination: &Destination) -> String {
+    match destination.retry.as_ref().and_then(|retry| retry.waits.as_ref()) {
+        None => String::new(),
+        Some(Waits::Explicit(list)) if list.waits.is_empty() => "no retries".to_owned(),
+        Some(Waits::Explicit(list)) => {
+            let waits = list
+                .waits
+                .iter()
+                .map(|wait| display::format_duration(Some(*wait)));
+            waits.collect::<Vec<_>>().join(", ")
+        }
+        Some(Waits::Exponential(growth)) => format!(
+            "{}, with delays that grow from {} to at most {}",
+            display::count_with_noun(growth.retries().into(), "retry", "retries"),
+            display::format_duration(growth.first),
+            display::format_duration(growth.cap)
+        ),
+    }
+}
+
 pub(super) fn describe_test_result(test: TestDestinationResponse) -> (StatusBadge, RequestResponseView) {
-    let message = |first: String, headers: &[TestHeader], body: &[u8]| {
+    let head = |first: String, headers: &[TestHeader]| {
         let headers: String = headers
             .iter()
             .map(|header| format!("{}: {}\n", header.name, header.value))
             .collect();
-        format!("{first}\n{headers}\n{}", display::format_body(body, usize::MAX))
+        format!("{first}\n{headers}\n")
     };
     let state = match &test.failure {
         None => BadgeStyle::Delivered.badge("The test event was delivered"),
         Some(failure) => BadgeStyle::Dead.badge(format!("The test failed: {}", failure.why)),
     };
     let sent = test.request.map(|api_request| {
-        message(
-            format!("{} {}", api_request.method, api_request.url),
-            &api_request.headers,
-            &api_request.body,
-        )
+        let line = format!("{} {}", api_request.method, api_request.url);
+        PayloadView::new(&head(line, &api_request.headers), &api_request.body, usize::MAX)
     });
     let response = test.answer.map(|response| {
-        message(
-            format!("{} {}", response.protocol, response.status),
-            &response.headers,
-            &response.excerpt,
-        )
+        let line = format!("{} {}", response.protocol, response.status);
+        head(line, &response.headers) + &display::format_body(&response.excerpt, usize::MAX)
     });
     let mut took = display::format_duration(test.took);
     // The portal removes the node's ID, which customers must not see.

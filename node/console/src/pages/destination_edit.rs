@@ -18,7 +18,11 @@ use crate::{credential_fields, entered_secrets, kind_fields};
 
 pub(super) async fn edit(request: &ConsoleRequest, id: &str) -> PageResult {
     let (current, mut kind) = destination::load_with_kind(request, id).await?;
-    kind_fields::drop_unavailable_settings(&mut kind, &kind_fields::parse_object(&current.settings));
+    kind_fields::drop_unavailable_settings(
+        &mut kind,
+        &kind_fields::parse_object(&current.settings),
+        request.console.backend.data_format(),
+    );
     let stored = stored_form_values(&current, &kind);
     let values = if request.is_post() {
         &request.params
@@ -63,7 +67,7 @@ fn editable_credential_fields(kind: &Kind) -> Vec<KindField> {
 }
 
 fn build_form(request: &ConsoleRequest, id: &str, kind: &Kind) -> Form {
-    let (mut main, more) = kind_fields::build_main_and_advanced_inputs(kind, "settings", &kind.settings);
+    let (mut main, mut more) = kind_fields::build_main_and_advanced_inputs(kind, "settings", &kind.settings);
     main.push(Field::new("description", "Description", InputControl::Text));
     let transform = "JavaScript that changes what is sent. Enter an expression such as `({id: data.id})`, or a \
                      function `handler(webhook)`.";
@@ -76,6 +80,7 @@ fn build_form(request: &ConsoleRequest, id: &str, kind: &Kind) -> Form {
             .required()
             .with_hint("How long a failed delivery is retried, such as `24h`. The maximum is 7 days."),
     ];
+    delivery.extend(more.extract_if(.., |field| field.name == "settings.timeout"));
     if request.allows_transforms() {
         delivery.push(Field::new("transform", "Transform", InputControl::TextArea).with_hint(transform));
     }

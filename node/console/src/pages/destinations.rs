@@ -8,6 +8,7 @@ use pushrail_api::v1::{
 };
 use tonic::Status;
 
+use crate::kind_fields;
 use crate::page_layout::PageResult;
 use crate::request::ConsoleRequest;
 use crate::view::chart::{BarChart, TimeWindow};
@@ -17,14 +18,26 @@ use crate::view::{display, type_names};
 
 const COLUMNS: &[(&str, &str)] = &[
     ("Health", "tight"),
-    ("Name", ""),
-    ("Type", "soft wide"),
+    ("Name", "named"),
+    ("Type", "soft tight wide"),
     ("Reason", "below"),
     ("Success (15 min)", "num"),
     ("Waiting", "num wide"),
     ("Dead letters", "num wide"),
     ("Last hour", "wide"),
 ];
+/// The settings that show where a destination's events go. The first one that is set is used.
+const ADDRESS_SETTINGS: [&str; 7] = [
+    "url",
+    "brokers",
+    "bucket",
+    "container",
+    "dataset",
+    "account",
+    "endpoint",
+];
+/// The number of bytes of a URL or a description that fit in a row.
+const DETAIL_BYTES_MAX: usize = 80;
 /// The largest page size that the API allows.
 const PAGE_SIZE: u32 = 1000;
 
@@ -57,6 +70,7 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
             item.kind.as_str(),
             type_name,
             item.description.as_str(),
+            &address(item),
         ]
         .iter()
         .any(|text| text.to_lowercase().contains(&query))
@@ -92,7 +106,7 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
         } else {
             "No destinations yet. Add one to send events to a webhook, a queue or a database."
         });
-    let filters = FilterForm::new(params, "Name, type or description").with_select(
+    let filters = FilterForm::new(params, "Name, URL, type or description").with_select(
         "health",
         "Health",
         [("", "All destinations"), ("trouble", "Unhealthy only")],
@@ -110,14 +124,31 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
     .show()
 }
 
+/// Returns a destination's URL, or the closest equivalent for its type.
+pub(super) fn address(destination: &Destination) -> String {
+    let settings = kind_fields::parse_object(&destination.settings);
+    let mut values = ADDRESS_SETTINGS
+        .iter()
+        .filter_map(|name| settings.get(*name)?.as_str());
+    values
+        .find(|value| !value.is_empty())
+        .unwrap_or_default()
+        .to_owned()
+}
+
+/// Formats the numbers of delivered and failed attempts.
+pub(super) fn describe_outcomes(delivered: u64, failed: u64) -> String {
+    format!(
+        "{} delivered, {} failed",
+        display::format_number(delivered),
+        display::format_number(failed)
+    )
+}
+
 /// Draws a bar chart of the delivered and failed attempts over time.
 pub(super) fn outcomes_chart(window: TimeWindow, rows: &[StatsRow]) -> BarChart {
-    let sum = |getter: fn(&StatsRow) -> u64| display::format_number(rows.iter().map(getter).sum());
-    let label = format!(
-        "{} delivered, {} failed",
-        sum(|row| row.delivered),
-        sum(|row| row.failed_attempts)
-    );
+    let sum = |getter: fn(&StatsRow) -> u64| rows.iter().map(getter).sum();
+    let label = describe_outcomes(sum(|row| row.delivered), sum(|row| row.failed_attempts));
     window.bar_chart(label, rows, |row| (row.delivered, row.failed_attempts))
 }
 
@@ -132,9 +163,17 @@ fn destination_row(request: &ConsoleRequest, destination: &Destination, bars: Ba
             request.list_url(list, &[("destination", id)]),
         ),
     };
+    let details = [destination.description.clone(), address(destination)]
+        .into_iter()
+        .filter(|text| !text.is_empty())
+        .map(|text| display::truncate(&text, DETAIL_BYTES_MAX));
     Row::new([
         Cell::State(StatusBadge::for_destination(destination)),
-        Cell::link(id, request.object_url("destinations", id)),
+        Cell::DetailedLink(
+            id.clone(),
+            request.object_url("destinations", id),
+            details.collect(),
+        ),
         Cell::text(type_names::display_name(&destination.kind)),
         Cell::Text(health.why),
         Cell::Text(display::format_success_rate(

@@ -4,9 +4,11 @@ use pushrail_api::v1::{Cause, EventType, Kind, Presence, TestDraftRequest};
 use serde_json::Value;
 use tonic::Status;
 
+use crate::destination_name::DestinationName;
 use crate::pages::{credential, destination};
 use crate::params::Params;
 use crate::request::ConsoleRequest;
+use crate::view::advice;
 use crate::view::widgets::{RequestResponseView, StatusBadge};
 use crate::{entered_secrets, kind_fields};
 
@@ -45,7 +47,7 @@ pub(super) async fn send_test_event(
     let (settings, credential) = read_settings_and_credential(kind, form)?;
     let event_type = form.get_trimmed("event_type");
     let api_request = TestDraftRequest {
-        destination: form.get_trimmed("destination"),
+        destination: DestinationName::from_form(form)?.id,
         kind: kind.kind.clone(),
         settings,
         credential,
@@ -56,10 +58,10 @@ pub(super) async fn send_test_event(
         ..Default::default()
     };
     let result = request.call_api(api_request).await?.result.unwrap_or_default();
-    let has_random_secret = kind
-        .credential
-        .iter()
-        .any(|field| field.presence() == Presence::Made && !form.has(&format!("credential.{}", field.name)));
+    let has_random_secret = !kind_fields::selects_chat_format(form)
+        && kind.credential.iter().any(|field| {
+            field.presence() == Presence::Made && !form.has(&format!("credential.{}", field.name))
+        });
     let status = result.answer.as_ref().map(|response| response.status);
     let advice = match result.failure.as_ref().map(|failure| failure.cause()) {
         None => "The settings work. They are saved when you create the destination.",
@@ -81,7 +83,7 @@ pub(super) async fn send_test_event(
             "Follow the setup instructions in step 1, and check that the names that you used there match your \
              settings. Then test again."
         }
-        Some(_) => "",
+        Some(cause) => advice::for_failure(&kind.kind, cause, status),
     };
     let detail = match result.failure {
         Some(_) => result.detail.clone(),

@@ -15,14 +15,16 @@ use crate::pages::sent_request::{self, SentRequest};
 use crate::pages::timeline::{self, TimelineEntry};
 use crate::request::ConsoleRequest;
 use crate::view::display;
+use crate::view::payload::PayloadView;
 
 #[derive(Template)]
 #[template(path = "console/event.html")]
 struct EventPage<'a> {
+    title: String,
     href: String,
     event: &'a Event,
     entries: Vec<TimelineEntry>,
-    payload: String,
+    payload: PayloadView,
     /// Whether the page offers a command that publishes the payload again.
     can_publish: bool,
     can_replay: bool,
@@ -46,17 +48,20 @@ pub(super) async fn show(request: &ConsoleRequest, id: &str) -> PageResult {
     let payload = sent_request::visible_payload(&event);
     let page = EventPage {
         href: request.object_url("events", id),
+        title: display::event_type_label(&event.event_type),
         event: &event,
         is_open: entries.iter().any(|stop| stop.is_upcoming),
         entries,
         replay_all,
         can_publish: payload.is_ok() && !request.is_portal(),
-        payload: payload.map_or_else(|reason| reason, |body| display::format_body(body, usize::MAX)),
+        payload: payload.map_or_else(PayloadView::from_message, |body| {
+            PayloadView::new("", body, usize::MAX)
+        }),
         can_replay: request.can_write()
             && !explained.deliveries.is_empty()
             && event.payload_dropped.is_none(),
     };
-    page_layout::render_page(&event.event_type, &page)
+    page_layout::render_page(&page.title, &page)
 }
 
 /// Returns a curl command that repeats an attempt's request. If no attempt is given, returns a curl command that

@@ -5,6 +5,7 @@ use askama::Template;
 use axum::response::{IntoResponse as _, Redirect};
 use pushrail_api::v1::{EventType, GetEventTypeRequest};
 use pushrail_model::ids::DestinationId;
+use pushrail_model::route::NOTICE_PREFIX;
 use tonic::Code;
 
 use crate::page_layout::{self, PageReply, PageResult};
@@ -12,7 +13,7 @@ use crate::pages::{destinations, route};
 use crate::params::invalid_field_error;
 use crate::request::ConsoleRequest;
 use crate::view::table::{Cell, FilterForm, ListPage, Row, Table};
-use crate::view::{display, schema_fields};
+use crate::view::{display, payload, schema_fields};
 
 const COLUMNS: &[(&str, &str)] = &[
     ("Event type", "id"),
@@ -26,6 +27,8 @@ const SUMMARY_BYTES_MAX: usize = 160;
 #[template(path = "console/event_type.html")]
 struct EventTypePage<'a> {
     name: &'a str,
+    title: String,
+    is_notice: bool,
     href: String,
     events: String,
     deprecated: bool,
@@ -41,9 +44,13 @@ pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
     let query = request.params.get_trimmed("q").to_lowercase();
     let mut known = route::load_known_event_types(request).await?;
     known.retain(|item| {
-        [&item.event_type, &item.description]
-            .iter()
-            .any(|text| text.to_lowercase().contains(&query))
+        [
+            &item.event_type,
+            &display::event_type_label(&item.event_type),
+            &item.description,
+        ]
+        .iter()
+        .any(|text| text.to_lowercase().contains(&query))
     });
     let table = Table::new(COLUMNS, known.iter().map(|item| event_type_row(request, item)));
     let table = match (query.is_empty(), request.own_tenant()) {
@@ -74,14 +81,11 @@ fn event_type_row(request: &ConsoleRequest, known: &EventType) -> Row {
         (false, false) => "",
     };
     Row::new([
-        Cell::link(
+        Cell::event_link(
             &known.event_type,
             request.object_url("event-types", &known.event_type),
         ),
-        Cell::Text(display::format_body(
-            summary.as_bytes(),
-            summary.floor_char_boundary(SUMMARY_BYTES_MAX),
-        )),
+        Cell::Text(display::truncate(&summary, SUMMARY_BYTES_MAX)),
         Cell::text(details),
     ])
 }
@@ -101,32 +105,31 @@ pub(super) async fn show(request: &ConsoleRequest, name: &str) -> PageResult {
     };
     let mut destinations = destinations::load_first_page(request).await?.destinations;
     destinations.retain(|_| request.can_write());
-    let parsed = |json: &str| pushrail_model::json::parse(json).ok();
-    let example = parsed(found.example());
-    let schema = parsed(found.schema());
-    let indented =
-        |json: Option<&serde_json::Value>| json.map(|json| format!("{json:#}")).unwrap_or_default();
+    let schema = pushrail_model::json::parse(found.schema()).ok();
+    let indented = |json: &str| payload::indent_json(json).unwrap_or_else(|| json.to_owned());
     let paragraphs = found
         .description
         .split("\n\n")
         .filter(|text| !text.trim().is_empty());
     let page = EventTypePage {
         name,
+        is_notice: name.starts_with(NOTICE_PREFIX),
+        title: display::event_type_label(name),
         href: request.object_url("event-types", name),
         events: request.list_url("events", &[("q", name)]),
         deprecated: found.deprecated,
         paragraphs: paragraphs
             .map(|text| display::format_body(text.as_bytes(), usize::MAX))
             .collect(),
-        example: indented(example.as_ref()),
+        example: indented(found.example()),
         fields: schema
             .as_ref()
             .map(schema_fields::build_table)
             .unwrap_or_default(),
-        schema: indented(schema.as_ref()),
+        schema: indented(found.schema()),
         destinations: destinations.into_iter().map(|item| item.destination).collect(),
     };
-    page_layout::render_page(name, &page)
+    page_layout::render_page(&page.title, &page)
 }
 
 /// Redirects the form submission to the selected destination's page, which sends the test event and shows the result.

@@ -30,7 +30,7 @@ pub(super) async fn list_waiting_deliveries(request: &ConsoleRequest) -> PageRes
             delivery
                 .due
                 .map_or_else(|| Cell::text("after earlier events"), |due| Cell::time(Some(due))),
-            Cell::link(
+            Cell::event_link(
                 &delivery.event_type,
                 request.object_url("events", &delivery.event),
             ),

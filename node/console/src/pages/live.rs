@@ -189,13 +189,13 @@ async fn build_rows(request: &ConsoleRequest, found: &ListAttemptsResponse) -> R
         id: attempt.attempt.clone(),
         cells: vec![
             Cell::time(attempt.started),
-            Cell::link(
+            Cell::event_link(
                 types.get(&attempt.event).unwrap_or(&attempt.event),
                 request.object_url("events", &attempt.event),
             ),
             Cell::text(&attempt.destination),
             Cell::State(StatusBadge::for_attempt(attempt)),
-            Cell::Text(display::format_duration(attempt.took)),
+            Cell::Text(display::format_latency(attempt)),
             Cell::Track(AttemptDots::for_attempt(attempt)),
         ],
     });
@@ -220,7 +220,7 @@ async fn build_rows(request: &ConsoleRequest, found: &ListAttemptsResponse) -> R
 
 /// Returns the event type for each attempt's event ID, because attempts do not include the type. One call lists the
 /// newest events, which provides most of the types. The remaining events are fetched individually.
-async fn load_event_types(
+pub(super) async fn load_event_types(
     request: &ConsoleRequest,
     attempts: &[Attempt],
 ) -> Result<BTreeMap<String, String>, Status> {

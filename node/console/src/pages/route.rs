@@ -76,7 +76,11 @@ pub(super) fn routes_table(request: &ConsoleRequest, routes: &[Route]) -> Table 
         };
         let patterns = match route.patterns.as_slice() {
             [only] if only == "**" => "** (all events)".to_owned(),
-            all => display::format_truncated_list(all, PATTERNS_SHOWN_MAX, all.len()),
+            all => display::format_truncated_list(
+                &display::event_type_labels(all),
+                PATTERNS_SHOWN_MAX,
+                all.len(),
+            ),
         };
         Row::new([
             Cell::Text(patterns),

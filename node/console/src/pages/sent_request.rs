@@ -4,7 +4,8 @@
 use pushrail_api::v1::request_head::Gap;
 use pushrail_api::v1::{Attempt, Event, ExplainedDelivery, RequestHead};
 
-use crate::view::display;
+use crate::kind_fields;
+use crate::view::payload::PayloadView;
 
 /// A recorded request.
 pub(super) struct SentRequest<'a> {
@@ -25,7 +26,16 @@ impl<'a> SentRequest<'a> {
             .attempts
             .iter()
             .find(|item| item.transformed_by == attempt.transformed_by && item.sent_payload.is_some());
+        let settings = delivery
+            .destination
+            .as_ref()
+            .map_or("", |item| item.settings.as_str());
+        let settings = kind_fields::parse_object(settings);
+        let setting = |name: &str| settings.get(name).and_then(|value| value.as_str());
         let body = match transformed {
+            _ if setting("format").is_some_and(kind_fields::is_chat_format) => {
+                Err("This destination sends chat messages, which are not stored.".to_owned())
+            }
             _ if attempt.transformed_by.is_empty() || event.payload_dropped.is_some() => {
                 visible_payload(event)
             }
@@ -33,16 +43,11 @@ impl<'a> SentRequest<'a> {
             Some(item) => Ok(item.sent_payload.as_deref().unwrap_or_default()),
             None => Err("The output of the transform is not available on this page.".to_owned()),
         };
-        let has_url = || {
-            let settings = delivery
-                .destination
-                .as_ref()
-                .map_or("", |item| item.settings.as_str());
-            pushrail_model::json::parse(settings).is_ok_and(|settings| settings["url"].is_string())
-        };
         let line = match &attempt.request {
             Some(head) => request_line(head),
-            None if attempt.destination_version.is_none() && has_url() => "URL: not recorded".to_owned(),
+            None if attempt.destination_version.is_none() && setting("url").is_some() => {
+                "URL: not recorded".to_owned()
+            }
             None => String::new(),
         };
         Self {
@@ -59,19 +64,17 @@ impl<'a> SentRequest<'a> {
             .filter(|head| !head.method.is_empty() && head.gap() == Gap::Unspecified)
     }
 
-    /// Formats the request as text, with the start of its body.
-    pub(super) fn to_text(&self, body_bytes_max: usize) -> String {
+    /// Shows the request with the start of its body.
+    pub(super) fn to_view(&self, body_bytes_max: usize) -> PayloadView {
         let line = Some(self.line.clone()).filter(|line| !line.is_empty());
         let headers = self.head.into_iter().flat_map(header_lines);
-        let head: String = line.into_iter().chain(headers).map(|line| line + "\n").collect();
-        let body = self
-            .body
-            .as_ref()
-            .map_or_else(String::clone, |body| display::format_body(body, body_bytes_max));
-        if head.is_empty() {
-            body
-        } else {
-            format!("{head}\n{body}")
+        let mut head: String = line.into_iter().chain(headers).map(|line| line + "\n").collect();
+        if !head.is_empty() {
+            head.push('\n');
+        }
+        match &self.body {
+            Ok(body) => PayloadView::new(&head, body, body_bytes_max),
+            Err(reason) => PayloadView::from_message(head + reason),
         }
     }
 }

@@ -2,9 +2,9 @@
 //! order, and then the upcoming steps. The functions are pure.
 
 use prost_types::Timestamp;
-use pushrail_api::v1::next_step::Step;
+use pushrail_api::v1::next_step::{self, Step};
 use pushrail_api::v1::{
-    Attempt, Cause, DecisionReason, Event, ExplainEventResponse, ExplainedDelivery, RoutingDecision,
+    Attempt, DecisionReason, Delivery, Event, ExplainEventResponse, ExplainedDelivery, RoutingDecision,
 };
 
 use crate::pages::event_replay::ReplayForm;
@@ -126,6 +126,7 @@ fn routing_entry(event: &Event, explanation: &ExplainEventResponse) -> TimelineE
             filter_error,
             ..
         } = decision;
+        let pattern = display::event_type_label(pattern);
         let line = match decision.reason() {
             DecisionReason::Matched if filter.is_empty() => {
                 format!("Routed to {destination}: the event type matches {pattern}")
@@ -152,7 +153,7 @@ fn routing_entry(event: &Event, explanation: &ExplainEventResponse) -> TimelineE
             }
             DecisionReason::TypeDiffers | DecisionReason::Unspecified => {
                 let pattern = display::format_truncated_list(
-                    &decision.patterns,
+                    &display::event_type_labels(&decision.patterns),
                     usize::MAX,
                     decision.pattern_count as usize,
                 );
@@ -173,6 +174,15 @@ fn routing_entry(event: &Event, explanation: &ExplainEventResponse) -> TimelineE
 fn attempt_entry(event: &Event, delivery: &ExplainedDelivery, attempt: &Attempt) -> TimelineEntry {
     let mut state = StatusBadge::for_attempt(attempt);
     state.text = format!("{}: {}", attempt.destination, state.text);
+    if attempt.not_sent {
+        let reason = attempt
+            .failure
+            .as_ref()
+            .map(|failure| display::to_sentence(&failure.why));
+        let mut entry = TimelineEntry::new(attempt.started, state, reason.unwrap_or_default());
+        entry.lines.push(format_response(event, attempt));
+        return entry;
+    }
     let location = match attempt.node {
         0 => String::new(),
         node => format!(", on node {node}"),
@@ -201,19 +211,11 @@ fn attempt_entry(event: &Event, delivery: &ExplainedDelivery, attempt: &Attempt)
     }));
     details.extend((!attempt.transformed_by.is_empty()).then(|| "The payload was transformed.".to_owned()));
     let sent = SentRequest::from_attempt(event, delivery, attempt);
-    let is_unsent = attempt
-        .failure
-        .as_ref()
-        .is_some_and(|failure| matches!(failure.cause(), Cause::Script | Cause::Expired));
     TimelineEntry {
         attempt: attempt.attempt.clone(),
-        has_curl: !is_unsent && sent.webhook_head_if_complete().is_some() && sent.body.is_ok(),
+        has_curl: sent.webhook_head_if_complete().is_some() && sent.body.is_ok(),
         exchange: Some(RequestResponseView {
-            sent: if is_unsent {
-                "Nothing was sent.".to_owned()
-            } else {
-                sent.to_text(BODY_BYTES_MAX)
-            },
+            sent: sent.to_view(BODY_BYTES_MAX),
             response: format_response(event, attempt),
             took: display::format_duration(attempt.took),
         }),
@@ -237,14 +239,47 @@ fn format_response(event: &Event, attempt: &Attempt) -> String {
         } else {
             &status
         };
-        let ellipsis = if attempt.excerpt_cut { "…" } else { "" };
-        format!(
-            "{status} {}\n\n{}{ellipsis}",
-            attempt.detail,
-            display::format_body(&attempt.excerpt, usize::MAX)
-        )
+        let separator = if attempt.detail.is_empty() { "\n\n" } else { " " };
+        format!("{status}{separator}{}", readable_response(attempt, usize::MAX))
     };
     text.trim().to_owned()
+}
+
+/// Returns an attempt's error message and the first `bytes_max` bytes of its response, unless they are encrypted.
+pub(super) fn readable_response(attempt: &Attempt, bytes_max: usize) -> String {
+    if attempt.excerpt_sealed {
+        return String::new();
+    }
+    let ellipsis = if attempt.excerpt_cut && attempt.excerpt.len() <= bytes_max {
+        "…"
+    } else {
+        ""
+    };
+    let body = display::format_body(&attempt.excerpt, bytes_max);
+    format!("{}\n\n{body}{ellipsis}", attempt.detail)
+        .trim()
+        .to_owned()
+}
+
+fn next_attempt_entry(delivery: &Delivery, next: &next_step::Attempt) -> TimelineEntry {
+    let title = if next.retry == 0 {
+        "first attempt"
+    } else {
+        "next attempt"
+    };
+    let state = BadgeStyle::Waiting.badge(format!("{}: {title}", delivery.destination));
+    let mut entry = TimelineEntry::new(next.waits_until.or(next.due), state, &next.locked).into_upcoming();
+    if next.retry > 0 {
+        entry
+            .lines
+            .push(format!("Retry {} of {}.", next.retry, next.retries_max));
+        entry.retry = delivery.delivery.clone();
+    }
+    let reason = next.waits_for().description();
+    entry
+        .lines
+        .extend(reason.map(|reason| format!("Waiting for {reason}.")));
+    entry
 }
 
 fn next_step_entry(explained: &ExplainedDelivery) -> Option<TimelineEntry> {
@@ -257,27 +292,14 @@ fn next_step_entry(explained: &ExplainedDelivery) -> Option<TimelineEntry> {
             badge(BadgeStyle::Delivered, "delivered"),
             "This delivery's attempts are no longer stored.",
         ),
-        Step::Attempt(next) if next.retry == 0 => TimelineEntry::new(
-            next.due,
-            badge(BadgeStyle::Waiting, "first attempt"),
-            &next.locked,
-        )
-        .into_upcoming(),
-        Step::Attempt(next) => {
-            let line = format!("Retry {} of {}. {}", next.retry, next.retries_max, next.locked);
-            TimelineEntry {
-                retry: delivery.delivery.clone(),
-                ..TimelineEntry::new(next.due, badge(BadgeStyle::Waiting, "next attempt"), line)
-                    .into_upcoming()
-            }
-        }
+        Step::Attempt(next) => next_attempt_entry(delivery, next),
         Step::Waiting(first) => {
             let line = format!(
                 "Event {} has the same ordering key and must be delivered first.",
                 first.event
             );
             TimelineEntry::new(
-                None,
+                first.until,
                 badge(BadgeStyle::Waiting, "waiting for an earlier event"),
                 line,
             )

@@ -5,7 +5,9 @@ use askama::filters::HtmlSafe;
 use pushrail_api::v1::{GetStatsRequest, StatsRow};
 
 use crate::params::Params;
+use crate::view::display;
 use crate::view::table::FilterForm;
+use crate::view::widgets::TimeElement;
 
 /// The time ranges that a user can select: the value in the URL, the label, and the length in minutes.
 const RANGES: [(&str, &str, i64); 5] = [
@@ -77,33 +79,87 @@ impl TimeWindow {
             .map(|(good, bad)| good + bad)
             .max()
             .unwrap_or_default();
+        let top = axis_top(peak);
         // Round up, so that a single failure is visible.
-        let height = |value: u64| (value * 99).div_ceil(peak.max(1));
+        let height = |value: u64| (value * 100).div_ceil(top);
         let bars = rows.iter().map(|row| {
-            let step = (row.begins.unwrap_or_default().seconds - self.since_seconds) / self.step_seconds;
             let (good, bad) = values(row);
             Bar {
-                x: step.clamp(0, self.steps - 1) * 5,
-                good: height(good),
+                x: self.step_of(row) * 5,
+                good: height(good + bad) - height(bad),
                 bad: height(bad),
             }
         });
         BarChart {
             label,
-            peak,
+            top,
             width: self.steps * 5,
             bars: bars.collect(),
         }
     }
+
+    /// Adds axes to a chart of these rows. `unit` follows each number on the vertical axis, and `describe` returns the
+    /// text that appears while the pointer is over a row's bar.
+    pub(crate) fn add_axes(
+        self,
+        bars: BarChart,
+        unit: &str,
+        rows: &[StatsRow],
+        describe: fn(&StatsRow) -> String,
+    ) -> ChartWithAxes {
+        let start_of = |step: i64| {
+            TimeElement::new(Some(prost_types::Timestamp {
+                seconds: self.since_seconds + step * self.step_seconds,
+                nanos: 0,
+            }))
+        };
+        let steps = (0..self.steps).map(|step| {
+            let row = rows.iter().find(|row| self.step_of(row) == step)?;
+            Some((start_of(step), describe(row)))
+        });
+        ChartWithAxes {
+            scale: [bars.top, bars.top / 2, 0]
+                .map(|value| format!("{}{unit}", display::format_number(value))),
+            times: [0, self.steps / 2].map(start_of),
+            steps: steps.collect(),
+            bars,
+        }
+    }
+
+    fn step_of(self, row: &StatsRow) -> i64 {
+        let step = (row.begins.unwrap_or_default().seconds - self.since_seconds) / self.step_seconds;
+        step.clamp(0, self.steps - 1)
+    }
 }
 
-/// A bar chart.
+/// Rounds the highest value up to 2, 4, 6, 8 or 10 times a power of ten, so that half of it is a round number too.
+fn axis_top(peak: u64) -> u64 {
+    let peak = peak.max(2);
+    peak.next_multiple_of(2 * 10_u64.pow((peak - 1).ilog10()))
+}
+
+/// A bar chart with axes, which shows a bar's values while the pointer is over it.
+#[derive(Template)]
+#[template(path = "console/parts/chart.html")]
+pub(crate) struct ChartWithAxes {
+    bars: BarChart,
+    /// The labels of the vertical axis, from the top.
+    scale: [String; 3],
+    /// The start and the middle of the horizontal axis.
+    times: [TimeElement; 2],
+    /// The start and the values of each step that has a bar.
+    steps: Vec<Option<(TimeElement, String)>>,
+}
+
+impl HtmlSafe for ChartWithAxes {}
+
+/// A bar chart without axes, which fits in a table row.
 #[derive(Template)]
 #[template(path = "console/parts/bars.html")]
 pub(crate) struct BarChart {
     label: String,
-    /// The value of the highest bar.
-    pub(crate) peak: u64,
+    /// The value at the top edge.
+    top: u64,
     width: i64,
     bars: Vec<Bar>,
 }
@@ -114,4 +170,17 @@ struct Bar {
     x: i64,
     good: u64,
     bad: u64,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn axis_ends_at_round_even_number() {
+        assert_eq!(
+            [0, 1, 3, 10, 11, 100, 4001].map(axis_top),
+            [2, 2, 4, 10, 20, 100, 6000]
+        );
+    }
 }

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use pushrail_api::v1::{Cause, DeathReason};
+use pushrail_api::v1::{Attempt, Cause, DeathReason};
+use pushrail_model::route::NOTICE_PREFIX;
 
 /// Formats a number with thousands separators, such as "14,827".
 pub(crate) fn format_number(number: u64) -> String {
@@ -111,12 +112,48 @@ pub(crate) fn format_body(body: &[u8], bytes_max: usize) -> String {
     text
 }
 
+/// Returns the first `bytes_max` bytes of a string, without splitting a character.
+pub(crate) fn truncate(text: &str, bytes_max: usize) -> String {
+    format_body(text.as_bytes(), text.floor_char_boundary(bytes_max))
+}
+
+/// Returns a label such as "Notice: destination failing" for the type of a notice, or for a pattern of such types.
+/// Other types and patterns are returned unchanged.
+pub(crate) fn event_type_label(event_type: &str) -> String {
+    match event_type.strip_prefix(NOTICE_PREFIX) {
+        None => event_type.to_owned(),
+        Some("**") => "All notices".to_owned(),
+        Some(name) => format!("Notice: {}", name.replace(['.', '_'], " ")),
+    }
+}
+
+/// Returns the label of each event type or pattern.
+pub(crate) fn event_type_labels(patterns: &[String]) -> Vec<String> {
+    patterns.iter().map(|pattern| event_type_label(pattern)).collect()
+}
+
 /// Describes a failure, such as "401, credential rejected".
 pub(crate) fn describe_failure(status: Option<u32>, reason: Cause) -> String {
     status.map_or_else(
         || describe_cause(reason).to_owned(),
         |status| format!("{status}, {}", describe_cause(reason)),
     )
+}
+
+/// Describes a failed attempt. If it made no request, the description starts with "not sent".
+pub(crate) fn describe_attempt_failure(attempt: &Attempt, cause: Cause) -> String {
+    if attempt.not_sent && cause == Cause::Expired {
+        "not sent in time".to_owned()
+    } else if attempt.not_sent {
+        format!("not sent, {}", describe_cause(cause))
+    } else {
+        describe_failure(attempt.status, cause)
+    }
+}
+
+/// Formats the duration of an attempt's request, or a dash if it made none.
+pub(crate) fn format_latency(attempt: &Attempt) -> String {
+    format_duration(attempt.took.filter(|_| !attempt.not_sent))
 }
 
 /// Describes the cause of a failure.
@@ -146,7 +183,7 @@ pub(crate) fn describe_dead_letter_reason(reason: DeathReason) -> &'static str {
         }
         DeathReason::AttemptsExhausted => "The last attempt that the retry policy allows has failed.",
         DeathReason::WindowExhausted => {
-            "There was no time left to retry the delivery within the retry window."
+            "There was no time left to deliver the event within the retry window."
         }
     }
 }

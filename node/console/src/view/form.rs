@@ -164,7 +164,7 @@ impl Form {
 pub(crate) struct Field {
     /// The field's name in the form. It equals the field's path in API errors, so that an error can be shown next to
     /// its field.
-    name: String,
+    pub(crate) name: String,
     pub(crate) label: String,
     control: InputControl,
     hint: String,
@@ -207,6 +207,10 @@ impl Field {
 
     /// Returns whether `path`, the field path in an API error, refers to this field or to one of its subfields.
     fn matches_path(&self, path: &str) -> bool {
+        // A secret URL is stored in the credential, but entered as a setting.
+        if path == "credential.full_url" {
+            return self.name == "settings.url";
+        }
         let rest = path.strip_prefix(&self.name);
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     }

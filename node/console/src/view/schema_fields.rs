@@ -138,7 +138,7 @@ fn describe_field(parts: &[&Value], is_required: bool) -> (String, String) {
 }
 
 fn truncate(text: &str) -> String {
-    display::format_body(text.as_bytes(), text.floor_char_boundary(TEXT_BYTES_MAX))
+    display::truncate(text, TEXT_BYTES_MAX)
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use crate::page_layout::{self, PageResult};
 use crate::params::Params;
 use crate::view::backlog::BacklogNotice;
 use crate::view::chart::BarChart;
+use crate::view::display;
 use crate::view::widgets::{AttemptDots, HeadlineMetrics, StatusBadge, TimeElement};
 
 /// A table, with a message for when it is empty.
@@ -76,6 +77,8 @@ pub(crate) enum Cell {
     Text(String),
     /// A link's text and URL.
     Link(String, String),
+    /// A link's text and URL, and further lines that are shown below it.
+    DetailedLink(String, String, Vec<String>),
     Time(TimeElement),
     State(StatusBadge),
     Track(AttemptDots),
@@ -89,6 +92,11 @@ impl Cell {
 
     pub(crate) fn link(text: impl ToString, href: String) -> Self {
         Self::Link(text.to_string(), href)
+    }
+
+    /// Returns a link whose text is an event type, or its label if it is the type of a notice.
+    pub(crate) fn event_link(event_type: &str, href: String) -> Self {
+        Self::Link(display::event_type_label(event_type), href)
     }
 
     pub(crate) fn time(time: Option<Timestamp>) -> Self {

@@ -1,5 +1,5 @@
-//! A form control that selects event types. It has a checkbox for all events, a checkbox for each known type, and a
-//! text field for any other patterns. It works without JavaScript, and `type-picker.js` adds a search box.
+//! A form control that selects event types. It has checkboxes for all events, for notices and for each known type,
+//! and a text field for any other patterns. It works without JavaScript, and `type-picker.js` adds a search box.
 //!
 //! To use it, add [`build_field`] to a form and read the patterns with [`patterns_to_save`]. To preselect patterns, set
 //! the form value with the field's name to a comma-separated list.
@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use pushrail_api::v1::EventType;
+use pushrail_model::route::NOTICE_PREFIX;
 use tonic::Status;
 
 use crate::params::{Params, invalid_field_error};
@@ -15,6 +16,8 @@ use crate::view::form::{Field, InputControl};
 
 /// The pattern that matches all events.
 const ALL: &str = "**";
+/// The pattern that matches all notices, which `ALL` does not match.
+const NOTICES: &str = "pushrail.**";
 /// The maximum number of bytes shown of a type's description.
 const DESCRIPTION_BYTES_MAX: usize = 160;
 
@@ -57,7 +60,8 @@ pub(crate) fn patterns_to_save(
         ));
     }
     let is_unchanged = patterns.len() == current.len() && patterns.iter().all(|item| current.contains(item));
-    if values.has(&format!("{name}:{ALL}")) && patterns.len() > 1 && !is_unchanged {
+    let event_patterns = patterns.iter().filter(|item| !item.starts_with(NOTICE_PREFIX));
+    if values.has(&format!("{name}:{ALL}")) && event_patterns.count() > 1 && !is_unchanged {
         return Err(invalid_field_error(
             name,
             "\"All events\" is selected together with other types. Clear it to receive only those types, or \
@@ -81,6 +85,7 @@ pub(crate) struct TypePicker {
 /// The state of a picker's controls.
 pub(crate) struct PickerSelection<'a> {
     pub(crate) is_all: bool,
+    pub(crate) has_notices: bool,
     /// The checkboxes of the known types, with the ticked ones first.
     pub(crate) options: Vec<TypeOption<'a>>,
     /// The patterns that have no checkbox, separated by commas.
@@ -90,6 +95,7 @@ pub(crate) struct PickerSelection<'a> {
 /// The checkbox of one event type.
 pub(crate) struct TypeOption<'a> {
     pub(crate) name: &'a str,
+    pub(crate) label: String,
     pub(crate) description: String,
     pub(crate) is_deprecated: bool,
     pub(crate) is_ticked: bool,
@@ -100,15 +106,14 @@ impl TypePicker {
     pub(crate) fn selection(&self, list: &str) -> PickerSelection<'_> {
         let mut rest: BTreeSet<&str> = split_patterns(list).collect();
         let is_all = rest.remove(ALL);
+        let has_notices = rest.remove(NOTICES);
         let mut options = Vec::new();
         for known in &self.known {
             let first_line = known.description.lines().next().unwrap_or_default();
             options.push(TypeOption {
                 name: &known.event_type,
-                description: display::format_body(
-                    first_line.as_bytes(),
-                    first_line.floor_char_boundary(DESCRIPTION_BYTES_MAX),
-                ),
+                label: display::event_type_label(&known.event_type),
+                description: display::truncate(first_line, DESCRIPTION_BYTES_MAX),
                 is_deprecated: known.deprecated,
                 is_ticked: rest.remove(known.event_type.as_str()),
             });
@@ -119,6 +124,7 @@ impl TypePicker {
             .collect();
         PickerSelection {
             is_all,
+            has_notices,
             options,
             others: others.join(", "),
         }

@@ -8,6 +8,7 @@ use pushrail_api::convert;
 use pushrail_api::v1::{Attempt, Destination, DestinationState, HealthStatus, verdict};
 
 use crate::view::display;
+use crate::view::payload::PayloadView;
 
 /// The maximum number of dots in an `AttemptDots`, which shows one dot per attempt. It equals the number of attempts
 /// under the default retry policy.
@@ -86,7 +87,7 @@ impl StatusBadge {
                     .map_or_else(|| "delivered".to_owned(), |status| format!("{status}, delivered")),
             );
         };
-        let description = display::describe_failure(attempt.status, failure.cause());
+        let description = display::describe_attempt_failure(attempt, failure.cause());
         match retries_max(attempt) {
             Some(max) => BadgeStyle::Retrying.badge(format!(
                 "{description}; retry {} of {max} scheduled",
@@ -159,7 +160,7 @@ impl HtmlSafe for HeadlineMetrics {}
 #[derive(Template)]
 #[template(path = "console/parts/exchange.html")]
 pub(crate) struct RequestResponseView {
-    pub(crate) sent: String,
+    pub(crate) sent: PayloadView,
     pub(crate) response: String,
     pub(crate) took: String,
 }
