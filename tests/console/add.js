@@ -54,8 +54,7 @@ scenario(
   "the setup steps follow the names that a customer types, and a password survives an error",
   async (page) => {
     const shop = await tenant("preparing");
-    const portal = await openPortal(page, shop);
-    await portal.goto(`${shop.base}/catalogue/postgres`);
+    const portal = await openPortal(page, shop, { start_page: "catalogue/postgres" });
     const steps = portal.locator(".snippet pre");
     await sees(portal, 'CREATE USER "event_writer"');
     assert.match(await portal.innerText("[id='credential.user-hint']"), /event_writer/);
@@ -106,3 +105,45 @@ scenario(
   },
   /status of 400/,
 );
+
+scenario("a pasted chat URL offers readable messages, and a secret URL is never shown again", async (page) => {
+  const [shop, hook] = [await tenant("chatting"), await receiver()];
+  const portal = await openPortal(page, shop, { start_page: "catalogue/webhook" });
+  const chosen = () => Promise.all(["Format", "Secret URL"].map((label) => field(portal, label).inputValue()));
+  await field(portal, "Name").fill("Team chat");
+
+  // These URLs are only typed. They are never tested or saved, so nothing connects to them.
+  for (const [url, ...expected] of [
+    ["https://hooks.slack.com/services/T0/B0/x", "slack", "true"],
+    ["https://hooks.slack.com.example/services/x", "", ""],
+    ["https://discord.com/api/webhooks/1/x", "discord", "true"],
+    ["https://prod-1.westus.logic.azure.com:443/workflows/1", "", "true"],
+  ]) {
+    await field(portal, "URL").fill(url);
+    assert.deepEqual(await chosen(), expected, url);
+  }
+  await portal.getByLabel("Send readable chat messages").press("Space");
+  assert.deepEqual(await chosen(), ["teams", "true"]);
+  await inspectPortal(portal, "add-chat");
+
+  await field(portal, "URL").fill(`${hook.url}/confidential`);
+  await portal.getByText("Advanced settings").press("Enter");
+  await field(portal, "Format").selectOption("slack");
+  await portal.getByRole("checkbox", { name: "Notices" }).press("Space");
+  await press(portal, "Create destination");
+  await sees(portal, "Destination team-chat created");
+  assert.doesNotMatch(await portal.content(), /confidential|whsec_/);
+  await portal.goto(`${shop.base}/destinations/team-chat/edit`);
+  for (const name of ["Save", "Send test event"]) await press(portal, name);
+
+  for (const text of ["The test event was delivered", "**, All notices"]) await sees(portal, text);
+  assert.doesNotMatch(await portal.content(), /confidential/);
+  assert.equal(hook.requests[0].url, "/hooks/confidential");
+  assert.ok(JSON.parse(hook.requests[0].body).blocks.length > 0);
+  await inspectPortal(portal, "chat-destination", { thorough: false });
+  const event = await shop.publish("order.paid");
+  await shop.counts("team-chat", "delivered", 1);
+  await portal.goto(`${shop.base}/events/${event}`);
+  await sees(portal, "chat messages, which are not stored");
+  assert.doesNotMatch(await portal.content(), /confidential|Copy as curl/);
+});

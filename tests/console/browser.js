@@ -10,6 +10,15 @@ export const axe = require("node:fs").readFileSync(require.resolve("axe-core/axe
 const RULES = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
 export const SIZES = { narrow: { width: 340, height: 740 }, wide: { width: 1280, height: 760 } };
 
+const DISABLED_FEATURES = [
+  // These start processes or rebuild the page's view for each test and each navigation, which only costs time.
+  "WebUIOmniboxPopup,WebUIOmniboxAimPopup,SpareRendererForSitePerProcess,RenderDocument",
+  // Playwright disables these itself, but our flag replaces its flag.
+  "AvoidUnnecessaryBeforeUnloadCheckSync,AvoidCorsURLLoaderRestartOnRedirect,DestroyProfileOnBrowserClose,PaintHolding",
+  "HttpsUpgrades,HttpsFirstBalancedModeAutoEnable,ThirdPartyStoragePartitioning,LensOverlay,MediaRouter,AimEnabled",
+  "OptimizationHints,NetworkTimeServiceQuerying,PreconnectToSearch",
+];
+
 export const browser = await require("playwright-core").chromium.launch({
   executablePath: process.env.CHROMIUM,
   args: [
@@ -18,6 +27,7 @@ export const browser = await require("playwright-core").chromium.launch({
     "--disable-background-networking",
     "--disable-component-update",
     "--disable-sync",
+    `--disable-features=${DISABLED_FEATURES}`,
   ],
 });
 
@@ -60,22 +70,25 @@ export function scenario(name, body, expected) {
   });
 }
 
-/** Checks a page in a narrow window with the dark theme, and then in a wide window with the light theme. */
-export async function inspect(page, name) {
+/**
+ * Checks a page in a narrow window with the dark theme, and then in a wide window with the light theme. Set `thorough`
+ * to false if another test already applies the slow accessibility rules to the same template.
+ */
+export async function inspect(page, name, { thorough = true } = {}) {
   await page.waitForLoadState();
-  await page.evaluate(axe);
+  if (thorough) await page.evaluate(axe);
   for (const [size, colorScheme] of Object.entries({ narrow: "dark", wide: "light" })) {
     await page.setViewportSize(SIZES[size]);
     await page.emulateMedia({ colorScheme });
     const folder = process.env.SCREENSHOTS;
     if (folder) await page.screenshot({ path: `${folder}/${name}-${size}.png`, fullPage: true, caret: "initial" });
-    const findings = await audit(page);
+    const findings = await audit(page, thorough);
     assert.equal(findings.join("\n"), "", `${name}, ${size}: ${findings}`);
   }
 }
 
 /** Returns the faults of a page or frame. The slow accessibility rules run only if `thorough` is true. */
-export function audit(page, thorough = true) {
+export function audit(page, thorough) {
   return page.evaluate(async (runOnly) => {
     await document.fonts.ready;
     const options = { runOnly, preload: false, iframes: false, resultTypes: ["violations"] };

@@ -1,4 +1,4 @@
-// Starts receivers and three nodes that require API keys. The nodes exit with this process, even if it is killed.
+// Starts receivers, an SMTP server and three nodes that require API keys. They exit with this process, even if it is killed.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -9,6 +9,7 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { text } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
+import { startMailServer } from "./mail.js";
 
 export const PATIENCE_MS = 45_000;
 export const ADMIN = randomBytes(24).toString("hex");
@@ -66,7 +67,9 @@ export function stop() {
 async function startNodes() {
   writeFileSync(`${tmpdir()}/first-key`, ADMIN);
   writeFileSync(`${tmpdir()}/key-ring`, `test:${randomBytes(32).toString("base64")}\n`, { mode: 0o600 });
-  const ports = await freePorts(9);
+  const ports = await freePorts(10);
+  const mail = await startMailServer(ports.pop());
+  children.push(mail.child);
   const settings = [
     "auth.required=on",
     `auth.bootstrap_key_file=${tmpdir()}/first-key`,
@@ -77,7 +80,10 @@ async function startNodes() {
   return [1, 2, 3].map((node) => {
     const [client, peer, http] = ports.splice(0, 3).map((port) => `127.0.0.1:${port}`);
     const addresses = [`--listen=${client}`, `--peer-listen=${peer}`, `--http-listen=${http}`];
-    const child = pushrail(["serve", `--node-id=${node}`, `--data-dir=${tmpdir()}/${node}`, ...addresses, ...settings]);
+    const child = pushrail(
+      ["serve", `--node-id=${node}`, `--data-dir=${tmpdir()}/${node}`, ...addresses, ...settings],
+      mail.variables,
+    );
     child.stdout.destroy();
     child.unref();
     return { node, client, peer, http };
@@ -120,7 +126,8 @@ export function resetPortal() {
 export async function receiver(status = 200) {
   const hook = { status, requests: [] };
   const { port } = await serve(async (request, response) => {
-    hook.requests.push({ method: request.method, headers: request.headers, body: await text(request) });
+    const { method, url, headers } = request;
+    hook.requests.push({ method, url, headers, body: await text(request) });
     response.writeHead(hook.status).end(`answer ${MARKUP}`);
   });
   return Object.assign(hook, { url: `http://127.0.0.1:${port}/hooks` });

@@ -96,7 +96,7 @@ scenario(
     const event = await shop.publish("order.paid", payload, { order: "17", note: MARKUP });
     await signIn(page, shop.key, `${shop.base}/live`);
     await search(page, "order=17");
-    await inspect(page, "events");
+    await inspect(page, "events", { thorough: false });
     await page.getByRole("cell", { name: event }).click();
     for (const text of [
       "Not routed to big-orders: the filter returned false",
@@ -105,7 +105,7 @@ scenario(
       `POST ${hook.url}`,
     ])
       await sees(page, text);
-    assert.equal(await page.textContent("#payload"), payload);
+    assert.equal(await page.textContent("#payload .exact pre"), payload);
     await inspect(page, "event");
 
     hook.status = 200;

@@ -27,17 +27,17 @@ scenario(
     const [shop, hook] = [await tenant("customer"), await receiver()];
     await signIn(page, shop.key, `${shop.base}/destinations`);
     await press(page, "Add destination");
-    await inspect(page, "catalogue");
+    await inspect(page, "catalogue", { thorough: false });
     await press(page, "Webhook");
     await field(page, "Name").fill("shop");
     await field(page, "URL").fill(MARKUP);
     await press(page, "Create destination");
     assert.equal(await page.inputValue("[aria-invalid]"), MARKUP);
-    await inspect(page, "create");
+    await inspect(page, "create", { thorough: false });
     await field(page, "URL").fill(hook.url);
     await press(page, "Create destination");
     await sees(page, "Destination shop created");
-    await inspect(page, "created");
+    await inspect(page, "created", { thorough: false });
     await shop.publish("order.paid");
     await shop.counts("shop", "delivered", 1);
     const secret = await testWithShownSecret(page, hook);
@@ -45,10 +45,12 @@ scenario(
     await page.goto(`${page.url()}?range=30d`);
     await field(page, "1 delivered, 0 failed").waitFor();
 
-    await press(page, "Rotate credential");
+    await press(page, "Rotate secret");
+    assert.equal(await page.locator("main :is(input, textarea):visible").count(), 0);
     await inspect(page, "rotate");
+    await page.getByText("Options").click();
     await field(page, "Overlap").fill("0s");
-    await press(page, "Rotate credential");
+    await press(page, "Rotate secret");
     assert.notEqual(await testWithShownSecret(page, hook), secret);
     for (const [button, state] of Object.entries({ Pause: "paused", Resume: "active" })) {
       await press(page, button);
@@ -80,12 +82,13 @@ scenario(
     await page.getByText("Advanced settings").click();
     await field(page, "Method").selectOption("PUT");
     await field(page, "Headers").fill('{"x-shop": "1"}');
+    await field(page, "Timeout").fill("19s");
     await field(page, "Transform").fill("({sum: data.total})");
     await press(page, "Preview transform");
     await sees(page, '{"sum":12}');
     await inspect(page, "edit");
     await press(page, "Save");
-    await sees(page, MARKUP);
+    for (const text of [MARKUP, "19s", "60 min, 60 min"]) await sees(page, text);
 
     await press(page, "all");
     await field(page, "Filter").fill("data.total > 100");
@@ -103,12 +106,23 @@ scenario(
     await press(page, "Add route");
 
     await page.goto(`${shop.base}/events/${await shop.publish("order.paid")}`);
-    await sees(page, '{"sum":12}');
+    await sees(page, '{ "sum": 12 }');
     const { method, headers, body } = hook.requests.at(-1);
     assert.deepEqual([method, headers["x-shop"], body], ["PUT", "1", '{"sum":12}']);
   },
   /status of 4(09|12)/,
 );
+
+/** Runs in the page. Fetches and describes the form that adds a destination, which is faster than opening it. */
+async function readForm(url) {
+  const page = new DOMParser().parseFromString(await (await fetch(url)).text(), "text/html");
+  return {
+    title: page.querySelector("h1").textContent,
+    names: [...page.querySelectorAll(".pair [name*='.']")].map(({ name }) => name),
+    rules: page.querySelectorAll(".rules tbody tr").length,
+    hasSingleLineKey: page.querySelector("input[name$='.private_key']") !== null,
+  };
+}
 
 scenario("each destination type shows its name, rules and fields, and entered values are stored", async (page) => {
   const [shop, hook] = [await tenant("types"), await receiver()];
@@ -116,16 +130,16 @@ scenario("each destination type shows its name, rules and fields, and entered va
   const paths = (prefix, fields) =>
     fields
       .filter(({ description, unavailable }) => !unavailable && !description.startsWith("Not used"))
+      .filter(({ name }) => name !== "full_url")
       .flatMap(({ name, fields }) => (fields.length ? paths(`${prefix}.${name}`, fields) : `${prefix}.${name}`));
   await signIn(page, shop.key, `${shop.base}/catalogue`);
   assert.equal(await page.locator(".cards a").count(), 18);
   for (const { kind, settings, credential, rules } of kinds) {
-    await page.goto(`${shop.base}/catalogue/${kind}`);
-    assert.notEqual(await page.innerText("h1"), `Add destination: ${kind}`, "the type needs a display name");
-    const drawn = await page.locator(".pair [name*='.']").evaluateAll((all) => all.map(({ name }) => name));
-    assert.deepEqual(drawn.sort(), [...paths("settings", settings), ...paths("credential", credential)].sort());
-    assert.equal(await page.locator(".rules tbody tr").count(), rules.length);
-    assert.equal(await page.locator("input[name$='.private_key']").count(), 0, "a key needs its line breaks");
+    const form = await page.evaluate(readForm, `${shop.base}/catalogue/${kind}`);
+    assert.notEqual(form.title, `Add destination: ${kind}`, "the type needs a display name");
+    assert.deepEqual(form.names.sort(), [...paths("settings", settings), ...paths("credential", credential)].sort());
+    assert.equal(form.rules, rules.length);
+    assert.ok(!form.hasSingleLineKey, "a key needs its line breaks");
   }
 
   await page.goto(`${shop.base}/catalogue/s3`);
@@ -160,7 +174,7 @@ scenario(
     await field(page, "URL").fill(second.url);
     await press(page, "Save");
     await sees(page, "Enter it again");
-    await inspect(page, "redirect");
+    await inspect(page, "redirect", { thorough: false });
     await field(page, "Headers (credential)").fill('{"authorization": "Bearer entered"}');
     for (const name of ["Save", "Send test event"]) await press(page, name);
 

@@ -45,7 +45,7 @@ scenario("a customer reads about an event type and sends its example", async (pa
     await press(portal, "Send test event");
     await sees(portal, "This event type has no example");
     assert.doesNotMatch(hook.requests.at(-1).body, /private/);
-    await inspectPortal(portal, "event-type-tested");
+    await inspectPortal(portal, "event-type-tested", { thorough: false });
   } finally {
     // All tenants share the catalogue, so other tests would see these types.
     for (const { event_type } of TYPES) await api(`event-types/${event_type}`, undefined, "DELETE");

@@ -51,7 +51,7 @@ scenario(
         await sees(portal, subject);
         assert.ok((await portal.innerText("#setup")).includes(ISSUER), kind);
       }
-      await inspectPortal(portal, "add-keyless");
+      await inspectPortal(portal, "add-keyless", { thorough: false });
 
       await open("destinations/lake/edit");
       await field(portal, "Authentication").selectOption("web_identity");
@@ -77,19 +77,23 @@ scenario(
     await press(portal, "Save");
     await portal.locator("[name='credential.secret_access_key'][aria-invalid]").waitFor();
 
+    await open("destinations/lake/rotate");
+    await field(portal, "Secret access key").waitFor();
+    await inspectPortal(portal, "rotate-credential", { thorough: false });
+
     // A certificate requires HTTPS. The webhook has no route, so nothing is sent.
     const url = store.url.replace("http:", "https:");
     await shop.call("destinations", { destination: "hook", kind: "webhook", settings: { url } });
     const expiry = async () => (await shop.destination("hook")).client_certificate_expires;
     const pem = certificate();
-    await open("destinations/hook/rotate");
-    for (const label of ["Client certificate", "Client key"]) await field(portal, label).fill(pem);
-    await inspectPortal(portal, "rotate-certificate");
-    await press(portal, "Rotate credential");
-    await sees(portal, "Credential of hook rotated");
+    await open("destinations/hook/edit");
+    await portal.getByText("Credential", { exact: true }).press("Enter");
+    for (const label of ["Client certificate", "Client key"]) await field(portal, `${label} (credential)`).fill(pem);
+    await press(portal, "Save");
+    await sees(portal, "Your changes were saved");
     assert.ok(await expiry());
     await open("destinations/hook/edit");
-    await portal.getByText("Credential", { exact: true }).click();
+    await portal.getByText("Credential", { exact: true }).press("Enter");
     for (const name of ["client_certificate", "client_key"]) await input(`remove.${name}`).check();
     await press(portal, "Save");
     assert.equal(await expiry(), null);

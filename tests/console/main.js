@@ -13,6 +13,7 @@ import "./replay-choices.js";
 import "./look.js";
 import "./replays.js";
 import "./recover.js";
+import "./outage.js";
 import "./search.js";
 import "./routes.js";
 import "./sign-on.js";

@@ -16,9 +16,8 @@ scenario("a customer replays dead letters after fixing a filter and a transform"
   const unwanted = await shop.publish("order.paid", "{}");
   await shop.counts("shop", "dead", 2);
   await shop.update("routes/vip", { filter: "data.account?.vip" });
-  const portal = await openPortal(page, shop);
+  const portal = await openPortal(page, shop, { start_page: "dead-letters?destination=shop" });
 
-  await portal.goto(`${shop.base}/dead-letters?destination=shop`);
   assert.ok(await portal.getByLabel(FILTERS).isChecked());
   assert.equal(await portal.getByLabel(TRANSFORM).count(), 0);
   await shop.update("destinations/shop", { transform: "({right: true})" });
@@ -34,8 +33,9 @@ scenario("a customer replays dead letters after fixing a filter and a transform"
   await sees(portal, "Not sent: 1. These deliveries were excluded by a filter");
   await shop.counts("shop", "delivered", 1);
   await portal.goto(`${shop.base}/events/${unwanted}`);
-  await sees(portal, "shop: excluded");
-  await inspectPortal(portal, "excluded");
+  for (const text of ["shop: not sent, filter or transform failed", "shop: excluded"]) await sees(portal, text);
+  assert.equal(await portal.getByText("Request and response").count(), 0);
+  await inspectPortal(portal, "excluded", { thorough: false });
   assert.deepEqual(
     hook.requests.map(({ body }) => body),
     ['{"wrong":true}', '{"right":true}'],
@@ -50,8 +50,7 @@ scenario("each delivery has its own replay button, and an attempt shows the URL 
   await shop.counts("fine", "delivered", 1);
   await shop.counts("broken", "dead", 1);
   await shop.update("destinations/broken", { transform: "data", settings: { url: fixed.url } });
-  const portal = await openPortal(page, shop);
-  await portal.goto(`${shop.base}/events/${event}`);
+  const portal = await openPortal(page, shop, { start_page: `events/${event}` });
 
   for (const text of [`POST ${broken.url}`, "webhook-event-type: order.paid", "Replay to fine"])
     await sees(portal, text);

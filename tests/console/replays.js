@@ -39,7 +39,7 @@ scenario("dragging selects failures, and their replay is watched, paused and can
   await field(page, "Include successful deliveries").uncheck();
   await drag(page, 59, 48);
   await sees(page, "145 failed deliveries selected");
-  await inspect(page, "replay");
+  await inspect(page, "replay", { thorough: false });
 
   await page.fill("#rate", "1");
   await press(page, "Replay 145 deliveries");
@@ -69,7 +69,7 @@ scenario("dead letters are replayed and discarded by cause, and replayed individ
   await signIn(page, shop.key, `${shop.base}/destinations/shop`);
 
   await press(page, "credential rejected");
-  await inspect(page, "dead-letters");
+  await inspect(page, "dead-letters", { thorough: false });
   await press(page, "Replay 2 dead letters");
   await shop.counts("shop", "delivered", 2);
   for (const name of ["Dead letters", "event too large"]) await press(page, name);

@@ -40,7 +40,7 @@ scenario("a customer finds events by any value, by outcome and by time", async (
   await search(portal, foreign);
   await sees(portal, "No event has this ID");
   await search(portal, MARKUP);
-  await sees(portal, "No events match");
+  for (const text of ["No events match", "Payloads are not searched"]) await sees(portal, text);
   await search(portal, "x".repeat(1100));
   await sees(portal, "at most 1024 bytes");
   await field(portal, "Search").waitFor();
