@@ -46,8 +46,19 @@ pub fn check_change(
             let reason = format!("must be between {min} and {max}, got {timeout}");
             Err(vec![InvalidField::new("settings.timeout", reason)])
         }
+        None if is_set(settings) => {
+            let [min, max] = [TIMEOUT_MIN, max].map(format_duration);
+            let reason = format!("must be a duration between {min} and {max}, with a unit such as `s`");
+            Err(vec![InvalidField::new("settings.timeout", reason)])
+        }
         Some(_) | None => Ok(()),
     }
+}
+
+fn is_set(settings: &[u8]) -> bool {
+    let settings = Settings::parse(settings).unwrap_or_default();
+    let value = settings.as_object().get(FIELD.name);
+    value.is_some_and(|value| !value.is_null() && value != "")
 }
 
 /// Makes callers wait `extra` longer for this link than the node's default timeout allows.

@@ -284,6 +284,7 @@ async fn retry_window_expires_while_circuit_is_open() {
     let terminal = CliTerminal::new(&mut env);
     let explanation = terminal.wait_for_explanation(unsent, "⇒ dead").await;
     assert_contains(&explanation, "  not sent, by node");
+    assert_contains(&explanation, "last failure: server, status 5");
     assert!(
         !explanation.contains("#1") && !explanation.contains("permanent"),
         "{explanation}"

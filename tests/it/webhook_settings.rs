@@ -123,16 +123,16 @@ async fn secret_url_is_used_but_never_shown() {
     shown += &terminal.run_ok("pushrail destinations rotate hook -o json");
     let transform = "function handler(w) { if (w.payload.away) w.url += \"/away\"; w.payload = { url: w.url }; return w }";
     shown += &terminal.run_ok(&update(&format!("--url '{masked}' --transform '{transform}'")));
-    for payload in ["{}", r#"{"away":true}"#] {
+    for (payload, expected) in [("{}", "⇒ delivered"), (r#"{"away":true}"#, "contains the mask")] {
         shown += &terminal
-            .wait_for_explanation(&terminal.publish(payload), "⇒ delivered")
+            .wait_for_explanation(&terminal.publish(payload), expected)
             .await;
     }
     assert_eq!(
         env.receiver.requests_to(&second)[0].body,
         json!({ "url": masked }).to_string()
     );
-    assert_ne!(env.receiver.request_count("/***/away"), 0);
+    assert_eq!(env.receiver.request_count("/***/away"), 0);
 
     let other_origin = format!("--url '{}'", masked.replace("http:", "https:"));
     for flags in [&other_origin, "--set secret_url=false"] {
@@ -214,5 +214,7 @@ async fn new_webhooks_get_defaults_and_can_set_timeout() {
         let error = terminal.run_failing(&format!("{command} --set timeout=2m"));
         assert_contains(&error, "settings.timeout: must be between 1s and 1m, got 2m");
     }
+    let error = terminal.run_failing("pushrail destinations update own --set timeout=5");
+    assert_contains(&error, "between 1s and 1m, with a unit");
     terminal.wait_for_explanation(&event, "⇒ delivered").await;
 }

@@ -88,6 +88,17 @@ pub fn mask_in_settings(settings: &str) -> String {
     }
 }
 
+/// Fails if a transform has built the URL `changed` from the mask in the URL `shown`, which it was given.
+pub fn check_transformed(shown: &str, changed: &str) -> Result<(), String> {
+    if shown.ends_with(MASKED_PATH) && changed != shown && changed.contains("***") {
+        return Err(
+            "url: contains the mask `***` of a secret URL; leave the URL unchanged, or set a complete one"
+                .to_owned(),
+        );
+    }
+    Ok(())
+}
+
 /// Returns the destination's secret URL, if it has one. Fails if the settings and the credential disagree.
 pub(super) fn from_config(config: &ValidatedConfig) -> Result<Option<Url>, Vec<InvalidField>> {
     let shown = config.settings.url("url").map_or("", Url::as_str);

@@ -327,7 +327,8 @@ pub(crate) async fn run(session: &mut Session, command: EventsCommand) -> Result
                 }
             }
             session.print_output(&CommandOutput {
-                text: explain::render(&explanation, routes, &session.times.with_now(explanation.now)),
+                text: explain::render(&explanation, routes, &session.times.with_now(explanation.now))
+                    + &explain::describe_holding_dead_letters(session, &explanation).await,
                 json: json::from_explanation(&explanation),
                 names: explanation
                     .deliveries

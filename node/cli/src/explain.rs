@@ -3,11 +3,12 @@
 mod attempt;
 
 use pushrail_api::v1::{
-    DecisionReason, DestinationState, Event, ExplainEventResponse, ExplainedDelivery, Owner, RoutingDecision,
-    next_step,
+    Cause, DeathReason, DecisionReason, DestinationState, Event, ExplainEventRequest, ExplainEventResponse,
+    ExplainedDelivery, Owner, RoutingDecision, next_step,
 };
 
 use crate::explain::attempt::write_attempt;
+use crate::session::Session;
 use crate::times::TimeFormatter;
 use crate::{destinations, format, identity};
 
@@ -54,6 +55,33 @@ pub(crate) fn render(
     for delivery in &explanation.deliveries {
         text.push('\n');
         write_delivery(&mut text, &event.tenant, delivery, times);
+    }
+    text
+}
+
+/// Looks up the earlier events that hold back this one, and returns advice for each that is a dead letter.
+pub(crate) async fn describe_holding_dead_letters(
+    session: &Session,
+    explanation: &ExplainEventResponse,
+) -> String {
+    let tenant = explanation.event.as_ref().map_or("", |event| &event.tenant);
+    let mut text = String::new();
+    for delivery in &explanation.deliveries {
+        let Some(earlier) = delivery.possibly_dead_predecessor() else {
+            continue;
+        };
+        let request = ExplainEventRequest {
+            tenant: tenant.to_owned(),
+            event: earlier.to_owned(),
+            consistency: None,
+        };
+        if let Ok(found) = session.client.explain_event(request).await
+            && let Some(dead) = delivery.dead_letter_in(&found)
+        {
+            text.push_str(&format!(
+"\n{earlier} is a dead letter at {}, and holds back this event until you replay or discard it: \
+                 pushrail dlq replay {} --tenant {tenant}\n", dead.destination, dead.delivery));
+        }
     }
     text
 }
@@ -281,7 +309,7 @@ fn describe_next_step(tenant: &str, explained: &ExplainedDelivery, times: &TimeF
         Some(next_step::Step::Dead(dead)) => format!(
             "dead since {}: {}; kept until {}; to replay it: pushrail dlq replay {} --tenant {tenant}",
             times.format_with_relative(dead.at),
-            format::describe_dead_letter_reason(dead.reason),
+            describe_death(explained, dead.reason()),
             times.format_time(dead.kept_until),
             explained
                 .delivery
@@ -293,7 +321,7 @@ fn describe_next_step(tenant: &str, explained: &ExplainedDelivery, times: &TimeF
             "expired {}: dead since {} ({}), and not replayed within its retention period",
             times.format_with_relative(expired.at),
             times.format_time(expired.died),
-            format::describe_dead_letter_reason(expired.reason),
+            describe_death(explained, expired.reason()),
         ),
         Some(next_step::Step::Discarded(discarded)) => {
             let by = match discarded.by.as_str() {
@@ -326,6 +354,18 @@ fn describe_next_step(tenant: &str, explained: &ExplainedDelivery, times: &TimeF
             }
         }
         None => "the next step is unknown to this version of pushrail".to_owned(),
+    }
+}
+
+/// Describes why a delivery is dead. An event that expired is stored as a permanent failure.
+fn describe_death(explained: &ExplainedDelivery, reason: DeathReason) -> &'static str {
+    let failure = explained.attempts.last().and_then(|last| last.failure.as_ref());
+    if reason != DeathReason::Permanent || failure.is_none_or(|failure| failure.cause() != Cause::Expired) {
+        format::describe_dead_letter_reason(reason.into())
+    } else if explained.attempts.iter().all(|attempt| attempt.not_sent) {
+        "the event expired unsent"
+    } else {
+        "the event expired before it could be sent again"
     }
 }
 

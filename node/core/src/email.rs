@@ -13,7 +13,7 @@ use pushrail_machine::command::{Command, QueueEmail, RecordEmail};
 use pushrail_machine::query::emails::{self, StoredEmail};
 use pushrail_machine::query::portal;
 use pushrail_model::email::{EmailProgress, EmailState, RETRY_WINDOW};
-use pushrail_model::response::{Rejection, Response};
+use pushrail_model::response::Response;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_raft::replica::Replica;
 use pushrail_raft::state::view::Freshness;
@@ -59,7 +59,7 @@ pub(crate) async fn queue(operations: &ApiOperations, commands: Vec<QueueEmail>)
             .map(|command| operations.propose(command.clone(), deadline))
             .collect();
         for proposed in try_join_all(proposals).await? {
-            if let Response::Rejected(Rejection::LimitReached { .. }) = proposed.response {
+            if let Response::Swept { dropped: 1.., .. } = proposed.response {
                 counter!(EMAILS_TOTAL, "outcome" => "limited").increment(1);
             }
         }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use pushrail_adapters::webhooks::overrides::RequestOverrides;
+use pushrail_adapters::webhooks::secret_url;
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::event::Event;
 use pushrail_scripts::{ScriptError, ScriptEvent, ScriptRunner, TransformOutput, TransformTarget};
@@ -62,16 +63,19 @@ pub(crate) async fn run(
     spec: &DestinationSpec,
     events: Vec<ScriptEvent>,
 ) -> Vec<Result<TransformOutput, ScriptError>> {
+    let target = script_target(spec);
     let outputs = scripts
-        .run_transform(tenant, &spec.transform, &script_target(spec), events)
+        .run_transform(tenant, &spec.transform, &target, events)
         .await;
-    let check = |output: TransformOutput| match TransformedRequest::from_output(&output).overrides(&spec.kind)
+    let check = |output: TransformOutput| match TransformedRequest::from_output(&output)
+        .overrides(&spec.kind)
+        .and_then(|_| secret_url::check_transformed(&target.url, &output.url))
     {
         Err(message) if !output.cancel => Err(ScriptError::Failed {
             summary: "the script's result cannot be sent".to_owned(),
             message,
         }),
-        Ok(_) | Err(_) => Ok(output),
+        Ok(()) | Err(_) => Ok(output),
     };
     outputs.into_iter().map(|output| output.and_then(check)).collect()
 }

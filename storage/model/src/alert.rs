@@ -24,6 +24,8 @@ pub enum AlertKind {
     Recovered,
     /// The destination will be disabled if it keeps failing.
     Disabling,
+    /// The destination has been disabled. This only sends an email, because the notice comes from the change log.
+    Disabled,
     /// Dead letters expire soon.
     DeadLettersExpiring,
 }
@@ -62,9 +64,9 @@ pub struct AlertState {
     pub reported_at: Timestamp,
     /// Whether the current problem began soon after a recovery.
     pub is_flapping: bool,
-    /// Whether the destination has been reported as failing since its last recovery.
+    /// Whether the destination has been reported as failing, or as degraded by failures, since its last recovery.
     pub is_in_outage: bool,
-    /// When the tenant was last warned that the destination will be disabled.
+    /// When the tenant was last told that the destination will be, or has been, disabled.
     pub disabling_warned_at: Timestamp,
     /// The tenant has been warned about the dead letters that were created before this time.
     pub dead_letters_warned_until: Timestamp,
@@ -75,15 +77,20 @@ pub struct AlertState {
 impl AlertState {
     /// Returns the change of health that must be reported now, if any, and records it as reported.
     pub fn report_health(&mut self, inputs: &HealthInputs) -> Option<AlertKind> {
+        let only_fails = !inputs.paused && inputs.evaluate().1 == Reason::Failures;
+        // A destination that was degraded by a wait is reported again once its attempts keep failing.
+        let has_worsened = only_fails
+            && !self.is_in_outage
+            && inputs.latest.failing_since <= Some(inputs.now.minus(WAIT_MAX));
         let health = self
             .health_to_report(inputs)
-            .filter(|health| *health != self.reported)?;
+            .filter(|health| *health != self.reported || has_worsened)?;
         if self.reported == Health::Healthy {
             self.is_flapping = inputs.now.since(self.reported_at) < FLAPPING_WITHIN;
         }
         let (kind, is_in_outage) = match health {
             Health::Healthy => (AlertKind::Recovered, false),
-            Health::Degraded => (AlertKind::Degraded, self.is_in_outage),
+            Health::Degraded => (AlertKind::Degraded, self.is_in_outage || only_fails),
             Health::Failing => (AlertKind::Failing, true),
         };
         (self.reported, self.reported_at, self.is_in_outage) = (health, inputs.now, is_in_outage);

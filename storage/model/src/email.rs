@@ -22,8 +22,10 @@ pub const RECORD_RETENTION: Span = Span(7 * Span::DAY.0);
 pub enum EmailTopic {
     /// A destination is failing.
     Failing,
-    /// A destination is about to be disabled.
+    /// A destination will be disabled if it keeps failing.
     DisableWarning,
+    /// A destination has been disabled.
+    Disabled,
     /// A destination has recovered.
     Recovered,
     /// A destination's dead letters are about to expire.
@@ -35,7 +37,8 @@ impl EmailTopic {
     pub fn contradicts(self, earlier: Self) -> bool {
         match self {
             Self::Failing | Self::DisableWarning => earlier == Self::Recovered,
-            Self::Recovered => matches!(earlier, Self::Failing | Self::DisableWarning),
+            Self::Recovered => matches!(earlier, Self::Failing | Self::DisableWarning | Self::Disabled),
+            Self::Disabled => matches!(earlier, Self::Recovered | Self::DisableWarning),
             Self::DeadLettersExpiring => false,
         }
     }

@@ -69,7 +69,7 @@ fn title(event_type: &str) -> &str {
         "pushrail.destination.degraded" => "A destination is degraded",
         "pushrail.destination.failing" => "A destination is failing",
         "pushrail.destination.recovered" => "A destination has recovered",
-        "pushrail.destination.disabling" => "A destination is about to be disabled",
+        "pushrail.destination.disabling" => "A destination will be disabled if it keeps failing",
         "pushrail.destination.disabled" => "A destination was disabled",
         "pushrail.destination.certificate_expiring" => "A client certificate is about to expire",
         "pushrail.dead_letter.created" => "Events could not be delivered",

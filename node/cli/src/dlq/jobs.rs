@@ -285,6 +285,11 @@ fn format_skipped_count(job: &DeadLetterJob) -> String {
             job.passed.max(job.private_skipped),
             format_private_count(job)
         ),
+        [] if job.passed > 0
+            && matches!(job.kind(), DeadLetterJobKind::Retry | DeadLetterJobKind::Recover) =>
+        {
+            format!("{} (needed no retry)", job.passed)
+        }
         [] => job.passed.to_string(),
         all => all.join(", "),
     }

@@ -78,7 +78,7 @@ pub(super) fn write_attempt(
             .status
             .is_some_and(|status| attempt.detail.contains(&status.to_string()));
         let detail = if status_text
-            || attempt.detail == failure.why
+            || failure.why.starts_with(&attempt.detail)
             || matches!(attempt.detail.as_str(), "" | private::SEALED)
         {
             String::new()

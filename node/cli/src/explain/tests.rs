@@ -293,6 +293,25 @@ dlv_1 → hooks  (webhook https://hooks.example/in)
 }
 
 #[test]
+fn expired_event_is_not_called_permanent_failure() {
+    let mut dead = delivery("dlv_1", "hooks", DeliveryState::Dead);
+    dead.attempts = vec![Attempt {
+        not_sent: true,
+        failure: Some(Failure {
+            cause: Cause::Expired.into(),
+            ..Failure::default()
+        }),
+        ..Attempt::default()
+    }];
+
+    assert_eq!(
+        describe_death(&dead, DeathReason::Permanent),
+        "the event expired unsent"
+    );
+    assert!(describe_death(&dead, DeathReason::WindowExhausted).contains("retry window"));
+}
+
+#[test]
 fn attempt_awaiting_key_is_marked_blocked() {
     let mut due = delivery("dlv_1", "hooks", DeliveryState::Scheduled);
     due.next = step(next_step::Step::Attempt(next_step::Attempt {

@@ -19,6 +19,10 @@ const COLUMNS: &[(&str, &str)] = &[
 ];
 /// The number of attempts shown. The page links to the full list.
 const ATTEMPTS_SHOWN: u32 = 5;
+/// If none of those was sent, this many attempts are searched for real requests.
+const ATTEMPTS_SEARCHED: u32 = 100;
+/// The number of real requests that then replace the oldest rows.
+const REQUESTS_SHOWN: usize = 3;
 /// How far back to search for an error that is not among the attempts shown.
 const ERROR_AGE_SECONDS_MAX: i64 = 24 * 60 * 60;
 /// The number of bytes shown of a failed attempt's response. The event's page shows the rest.
@@ -51,7 +55,7 @@ pub(super) async fn load(
         page_size: ATTEMPTS_SHOWN,
         ..Default::default()
     };
-    let found = request.call_api(latest.clone()).await?;
+    let mut found = request.call_api(latest.clone()).await?;
     let mut failed = found.attempts.iter().find(|item| item.failure.is_some()).cloned();
     // Events can expire unsent during an outage. The error to fix is then that of the last real request.
     let cause = destination
@@ -63,6 +67,18 @@ pub(super) async fn load(
         Some(attempt) => attempt.not_sent && cause != Cause::Unspecified,
         None => !found.next_page_token.is_empty(),
     };
+    if !found.next_page_token.is_empty() && found.attempts.iter().all(|attempt| attempt.not_sent) {
+        let search = ListAttemptsRequest {
+            cause: cause.into(),
+            page_size: ATTEMPTS_SEARCHED,
+            ..latest.clone()
+        };
+        let mut sent = request.call_api(search).await?.attempts;
+        sent.retain(|attempt| !attempt.not_sent);
+        sent.truncate(REQUESTS_SHOWN);
+        found.attempts.truncate(ATTEMPTS_SHOWN as usize - sent.len());
+        found.attempts.extend(sent);
+    }
     if searches_earlier {
         let earlier = ListAttemptsRequest {
             outcome: AttemptOutcome::Failed.into(),

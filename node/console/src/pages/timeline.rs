@@ -4,7 +4,8 @@
 use prost_types::Timestamp;
 use pushrail_api::v1::next_step::{self, Step};
 use pushrail_api::v1::{
-    Attempt, DecisionReason, Delivery, Event, ExplainEventResponse, ExplainedDelivery, RoutingDecision,
+    Attempt, Cause, DeathReason, DecisionReason, Delivery, Event, ExplainEventResponse, ExplainedDelivery,
+    RoutingDecision,
 };
 
 use crate::pages::event_replay::ReplayForm;
@@ -100,6 +101,13 @@ pub(super) fn build_entries(
         .into_iter()
         .chain(later)
         .collect()
+}
+
+/// Returns the entry that says what to do about the dead letter of an `earlier` event, which holds back this one.
+pub(super) fn held_by_dead_letter_entry(destination: &str, earlier: &str) -> TimelineEntry {
+    let state = BadgeStyle::Waiting.badge(format!("{destination}: held back"));
+    let line = format!("Event {earlier} is a dead letter. Replay or discard it to release this event.");
+    TimelineEntry::new(None, state, line).into_upcoming()
 }
 
 fn routing_entry(event: &Event, explanation: &ExplainEventResponse) -> TimelineEntry {
@@ -282,6 +290,18 @@ fn next_attempt_entry(delivery: &Delivery, next: &next_step::Attempt) -> Timelin
     entry
 }
 
+/// Describes why a delivery is dead. An event that expired is stored as a permanent failure.
+fn describe_death(explained: &ExplainedDelivery, reason: DeathReason) -> &'static str {
+    let failure = explained.attempts.last().and_then(|last| last.failure.as_ref());
+    if reason != DeathReason::Permanent || failure.is_none_or(|failure| failure.cause() != Cause::Expired) {
+        display::describe_dead_letter_reason(reason)
+    } else if explained.attempts.iter().all(|attempt| attempt.not_sent) {
+        "The event expired unsent."
+    } else {
+        "The event expired before it could be sent again."
+    }
+}
+
 fn next_step_entry(explained: &ExplainedDelivery) -> Option<TimelineEntry> {
     let delivery = explained.delivery.as_ref()?;
     let badge = |shape: BadgeStyle, label: &str| shape.badge(format!("{}: {label}", delivery.destination));
@@ -314,7 +334,7 @@ fn next_step_entry(explained: &ExplainedDelivery) -> Option<TimelineEntry> {
         Step::Dead(dead) => TimelineEntry::new(
             dead.at,
             badge(BadgeStyle::Dead, "dead letter"),
-            display::describe_dead_letter_reason(dead.reason()),
+            describe_death(explained, dead.reason()),
         ),
         Step::Expired(end) => TimelineEntry::new(
             end.at,

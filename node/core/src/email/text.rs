@@ -8,7 +8,10 @@ pub(super) fn subject(product: &str, content: &EmailContent) -> String {
     let destination = &content.destination;
     match content.topic {
         EmailTopic::Failing => format!("{product}: deliveries to {destination} are failing"),
-        EmailTopic::DisableWarning => format!("{product}: {destination} will be disabled soon"),
+        EmailTopic::DisableWarning => {
+            format!("{product}: {destination} will be disabled if it keeps failing")
+        }
+        EmailTopic::Disabled => format!("{product}: {destination} has been disabled"),
         EmailTopic::Recovered => format!("{product}: deliveries to {destination} have recovered"),
         EmailTopic::DeadLettersExpiring => {
             format!("{product}: failed deliveries to {destination} expire soon")
@@ -29,8 +32,12 @@ pub(super) fn body(product: &str, tenant: &str, link: &str, email: &Email) -> St
             "See what went wrong",
         ),
         EmailTopic::DisableWarning => (
-            format!("{product} will disable {destination} {when}, unless a delivery succeeds first."),
+            format!("If deliveries keep failing, {product} will disable {destination} {when} or later."),
             "See what went wrong",
+        ),
+        EmailTopic::Disabled => (
+            format!("{product} has disabled {destination}. It gets no events until you resume it."),
+            "Fix the problem, and then resume the destination",
         ),
         EmailTopic::Recovered => (
             format!("{product} is delivering events to {destination} again."),

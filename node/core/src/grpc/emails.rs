@@ -110,7 +110,7 @@ fn email_to_proto(stored: &StoredEmail) -> v1::Email {
         ..
     } = &stored.email;
     let topic = match content.topic {
-        EmailTopic::Failing => v1::EmailTopic::Failing,
+        EmailTopic::Failing | EmailTopic::Disabled => v1::EmailTopic::Failing,
         EmailTopic::DisableWarning => v1::EmailTopic::DisableWarning,
         EmailTopic::Recovered => v1::EmailTopic::Recovered,
         EmailTopic::DeadLettersExpiring => v1::EmailTopic::DeadLettersExpiring,

@@ -209,6 +209,7 @@ fn read_explain_input(
             let requests = heads.for_delivery(&delivery.attempts, &explained.event)?;
             Ok(DestinationContext {
                 wait: waits::for_delivery(view, delivery, attempts_max, now)?,
+                dead_letter: query::dead_letters::for_delivery(view, &delivery.key)?,
                 ..destination_context(view, tenant, &delivery.destination, requests)?
             })
         })
@@ -235,6 +236,7 @@ pub(super) fn destination_context(
         retention: tenant.retention,
         locked: String::new(),
         wait: Wait::default(),
+        dead_letter: None,
         requests,
     })
 }

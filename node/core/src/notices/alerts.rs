@@ -108,7 +108,11 @@ async fn run_steps(
     operator: Option<&TenantId>,
     mut steps: Vec<AlertStep>,
 ) -> Result<(), NoticeCheckError> {
-    let notices: Vec<_> = steps.iter().filter_map(|step| step.notice.clone()).collect();
+    let mut notices: Vec<_> = steps.iter().filter_map(|step| step.notice.clone()).collect();
+    // The notice of a disabling is published from the change log.
+    notices.retain(
+        |notice| !matches!(notice.details, NoticeDetails::Alert(alert) if alert.kind == AlertKind::Disabled),
+    );
     let published = publish(operations, operator, &mut HashSet::new(), &notices).await;
     steps.retain(|step| published.is_ok() || step.notice.is_none());
     let commands = steps
@@ -124,8 +128,8 @@ fn email_for(step: &AlertStep) -> Option<QueueEmail> {
         return None;
     };
     let topic = match alert.kind {
-        AlertKind::Degraded => return None,
-        AlertKind::Failing => EmailTopic::Failing,
+        AlertKind::Degraded | AlertKind::Failing => EmailTopic::Failing,
+        AlertKind::Disabled => EmailTopic::Disabled,
         AlertKind::Recovered => EmailTopic::Recovered,
         AlertKind::Disabling => EmailTopic::DisableWarning,
         AlertKind::DeadLettersExpiring => EmailTopic::DeadLettersExpiring,

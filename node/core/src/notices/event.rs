@@ -28,6 +28,7 @@ pub(super) fn idempotency_key(notice: &Notice) -> String {
                 AlertKind::Failing => "failing",
                 AlertKind::Recovered => "recovered",
                 AlertKind::Disabling => "disabling",
+                AlertKind::Disabled => "disabled",
                 AlertKind::DeadLettersExpiring => "expiring",
             };
             format!("pushrail/{name}/{tenant}/{destination}/{}", at.0)
@@ -104,6 +105,7 @@ fn alert_type_and_fields(alert: &Alert) -> (&'static str, Value) {
         AlertKind::Failing => ("pushrail.destination.failing", problem),
         AlertKind::Recovered => ("pushrail.destination.recovered", json!({})),
         AlertKind::Disabling => ("pushrail.destination.disabling", problem),
+        AlertKind::Disabled => ("pushrail.destination.disabled", problem),
         AlertKind::DeadLettersExpiring => ("pushrail.dead_letter.expiring", json!({ "hint": EXPIRY_HINT })),
     };
     fields["waiting"] = json!(alert.waiting);

@@ -33,6 +33,7 @@ choice!(
         Failing,
         Recovered,
         Disabling,
+        Disabled,
         DeadLettersExpiring
     }
 );

@@ -143,7 +143,7 @@ pub(super) fn handle(
         taken += usize::from(apply_job_action(context, &job, delivery)?);
     }
     job.taken += to_u64(taken);
-    job.passed += to_u64(step.passed + step.taken.len() - taken);
+    job.passed += to_u64(step.passed - step.already_taken + step.taken.len() - taken);
     let ends_waiting = if job.kind == JobKind::Recover {
         step.cursor.at_dead_letters && !job.cursor.at_dead_letters
     } else {

@@ -10,9 +10,9 @@ use pushrail_model::time::Span;
 
 use crate::codec::wire::message;
 use crate::context::ApplyContext;
+use crate::query;
 use crate::store::StoreError;
 use crate::tables::{self, emails};
-use crate::{query, reject};
 
 /// Queues an email to each of a tenant's contacts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,9 +56,6 @@ pub(super) fn handle(
     if occurrences.contains(&command.key) {
         return Ok(Response::Done);
     }
-    if occurrences.len() >= DAILY_MESSAGES_MAX {
-        return Ok(reject::limit_reached("emails", DAILY_MESSAGES_MAX as u64));
-    }
 
     let simultaneous = recent.last().filter(|(key, _)| key.created == now);
     let first_number = simultaneous.map_or(0, |(key, _)| key.number + 1);
@@ -75,6 +72,14 @@ pub(super) fn handle(
             };
             emails::set_progress(context.txn, key, earlier, progress);
         }
+    }
+    if occurrences.len() >= DAILY_MESSAGES_MAX {
+        // The message is dropped. This is not a rejection, because the cancellations above must be written.
+        return Ok(Response::Swept {
+            dropped: 1,
+            retained: 0,
+            more: false,
+        });
     }
     for (number, address) in (first_number..).zip(query::emails::contacts(context.txn, partition, tenant)?) {
         let key = EmailKey {

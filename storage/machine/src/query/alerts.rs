@@ -157,11 +157,19 @@ fn raise(
     let was_in_outage = state.is_in_outage;
     if let Some(kind) = state.report_health(&inputs) {
         return Ok(Some(Alert {
-            sends_email: state.is_in_outage != was_in_outage,
+            sends_email: state.is_in_outage != was_in_outage && !inputs.disabled,
             ..alert(kind, None)
         }));
     }
     let warned_at = state.disabling_warned_at;
+    if inputs.disabled
+        && state.is_in_outage
+        && let Some(since) = destination.held_since
+        && warned_at < since
+    {
+        state.disabling_warned_at = now.max(since);
+        return Ok(Some(alert(AlertKind::Disabled, None)));
+    }
     if let Some(deadline) =
         failing::deadline_to_warn_of(read, key, destination, &counts.latest, warned_at, now)?
     {

@@ -35,7 +35,8 @@ impl StoredEmail {
         )
     }
 
-    /// Whether the address is still a contact, and the destination has been neither removed nor paused.
+    /// Whether the address is still a contact, and the destination has been neither removed nor paused. An email
+    /// that reports a disabling applies only until the destination is resumed.
     pub fn still_applies(&self, read: &dyn StoreReader) -> Result<bool, StoreError> {
         let content = &self.email.content;
         let Ok(id) = content.destination.parse() else {
@@ -44,6 +45,9 @@ impl StoredEmail {
         let Some(destination) = config::destination(read, &self.tenant, &id)? else {
             return Ok(false);
         };
+        if content.topic == EmailTopic::Disabled && destination.state == DestinationState::Active {
+            return Ok(false);
+        }
         // Dead letters also expire during a pause.
         let is_silenced =
             destination.state == DestinationState::Paused && content.topic != EmailTopic::DeadLettersExpiring;

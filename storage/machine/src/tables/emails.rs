@@ -30,6 +30,7 @@ choice!(
     EmailTopic = EmailTopic {
         Failing,
         DisableWarning,
+        Disabled,
         Recovered,
         DeadLettersExpiring
     }

@@ -1,6 +1,8 @@
 //! Tests a destination's health and its alerts through outages, pauses and passing time.
 
-use pushrail_machine::command::{ClearFault, Command, DesiredState, SetDestinationState, UpdateRoute};
+use pushrail_machine::command::{
+    ClearFault, Command, DesiredState, DisableDestination, SetDestinationState, UpdateRoute,
+};
 use pushrail_machine::query::alerts::{Sweep, next_step};
 use pushrail_machine::query::notices::NoticeDetails;
 use pushrail_machine::query::upkeep::failing::find_destinations_to_disable;
@@ -122,10 +124,10 @@ fn only_failures_degrade_at_once_but_are_reported_later() {
 
     assert_eq!(inputs(&machine).evaluate(), (Health::Degraded, Reason::Failures));
     assert_eq!(reported_after(&mut machine, 4 * MINUTE), []);
-    assert_eq!(reported_after(&mut machine, 2 * MINUTE), [(Degraded, false)]);
+    assert_eq!(reported_after(&mut machine, 2 * MINUTE), [(Degraded, true)]);
     assert_eq!(reported_after(&mut machine, DAY), []);
     deliver_one(&mut machine);
-    assert_eq!(reported_after(&mut machine, 1), [(Recovered, false)]);
+    assert_eq!(reported_after(&mut machine, 1), [(Recovered, true)]);
 }
 
 #[test]
@@ -179,6 +181,11 @@ fn waits_are_found_among_events_scheduled_for_later() {
 
     set_state(&mut machine, DesiredState::Paused);
     assert_eq!(reported_after(&mut machine, 1), [], "a pause is not a recovery");
+
+    set_state(&mut machine, DesiredState::Active);
+    lose_one(&mut machine, Cause::Server);
+    assert_eq!(reported_after(&mut machine, HOUR), [(Degraded, true)]);
+    assert_eq!(reported_after(&mut machine, HOUR), []);
 }
 
 #[test]
@@ -284,6 +291,16 @@ fn warns_a_day_before_disabling_unless_failures_have_gaps() {
             let deadline = disabled.since.plus(disabled.after);
             assert_eq!(alert.deadline, Some(deadline));
             assert!(deadline.since(alert.at) >= Span::from_secs(23 * HOUR));
+            machine.run(Command::DisableDestination(DisableDestination {
+                partition: key.partition,
+                tenant: key.tenant,
+                destination: key.destination,
+                failing_since: disabled.since,
+                reason: "it kept failing".to_owned(),
+                actor: None,
+            }));
+            assert_eq!(reported_after(&mut machine, 1), [(AlertKind::Disabled, true)]);
+            assert_eq!(reported_after(&mut machine, HOUR), []);
         }
     }
 }

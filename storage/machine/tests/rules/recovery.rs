@@ -2,7 +2,7 @@
 
 use pushrail_machine::command::{AdvanceJob, Command, StartJob};
 use pushrail_model::delivery::DeliveryKey;
-use pushrail_model::format::FORMAT_V3;
+use pushrail_model::format::{FORMAT_V3, FORMAT_V4};
 use pushrail_model::job::{Job, JobKind, JobOutcome, JobState};
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use pushrail_model::shard::Partition;
@@ -10,7 +10,7 @@ use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::backfill::{newest_job, start_job_command};
-use crate::health::{machine_in_format, publish, record_attempt, tenant};
+use crate::health::{machine_in_format, publish, publish_with, record_attempt, tenant};
 use crate::samples;
 use crate::test_machine::TestMachine;
 
@@ -88,6 +88,20 @@ fn recovery_resends_open_deliveries_and_counts_them() {
     record_attempt(&mut machine, waiting, Outcome::Delivered, Verdict::Settle);
     let outcome = newest_job(&machine).outcome.unwrap();
     assert_eq!((outcome.delivered, outcome.retrying), (2, 0));
+}
+
+#[test]
+fn event_behind_its_key_is_counted_once_from_format_v4() {
+    for (format, passed) in [(FORMAT_V3, 1), (FORMAT_V4, 0)] {
+        let mut machine = machine_in_format(format);
+        let [first, _] =
+            [(); 2].map(|()| publish_with(&mut machine, |event| event.details.ordering_key = "a".into()));
+        record_failure(&mut machine, first, RETRY);
+
+        let done = run_recovery(&mut machine, 1);
+
+        assert_eq!((done.taken, done.passed), (2, passed));
+    }
 }
 
 #[test]

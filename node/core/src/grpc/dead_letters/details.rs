@@ -112,7 +112,8 @@ fn read_details(
     };
     let attempts = attempts::list_for_delivery(view, &key, &delivery, ATTEMPTS_MAX)?;
     let requests = RequestReconstructor::new(view).for_delivery(&attempts, &event)?;
-    let context = destination_context(view, tenant, &destination, requests)?;
+    let mut context = destination_context(view, tenant, &destination, requests)?;
+    context.dead_letter = Some(dead_letter.clone());
     let explained = ExplainedDelivery {
         key,
         attempts,

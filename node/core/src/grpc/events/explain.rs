@@ -7,10 +7,12 @@ use pushrail_api::v1::{
 };
 use pushrail_machine::query::counts::DestinationCounts;
 use pushrail_machine::query::event::{self, ExplainedEvent};
+use pushrail_model::dead_letter::DeadLetter;
 use pushrail_model::delivery::{Delivery, DeliveryState, FilteringState};
 use pushrail_model::destination::{Destination, DestinationState};
 use pushrail_model::ids::{DeliveryId, EventId, JobId, TenantId};
 use pushrail_model::limits;
+use pushrail_model::outcome::Cause;
 use pushrail_model::retention::Retention;
 use pushrail_model::route::{DecisionReason, Route};
 use pushrail_model::shard::Ownership;
@@ -52,6 +54,8 @@ pub(in crate::grpc) struct DestinationContext {
     pub(in crate::grpc) locked: String,
     /// What the delivery waits for.
     pub(in crate::grpc) wait: Wait,
+    /// The delivery's dead letter, if it is one.
+    pub(in crate::grpc) dead_letter: Option<DeadLetter>,
     /// The request of each of the delivery's attempts, in order.
     pub(in crate::grpc) requests: Vec<Option<v1::RequestHead>>,
 }
@@ -164,6 +168,7 @@ pub(in crate::grpc) fn explain_delivery(
                 request: request.clone(),
                 ..convert::attempt_to_proto(record, id, destination, excerpt_bytes)
             })
+            .map(|attempt| add_destination_failure(attempt, context.dead_letter.as_ref()))
             .collect(),
         next: Some(NextStep {
             step: Some(match explained_delivery.blocked_by {
@@ -187,6 +192,24 @@ pub(in crate::grpc) fn explain_delivery(
                 .map_or(0, |node| node.0),
         }),
     }
+}
+
+/// Adds the destination's last failure to the record of a delivery that ran out of time while it waited.
+fn add_destination_failure(mut attempt: v1::Attempt, letter: Option<&DeadLetter>) -> v1::Attempt {
+    if let (Some(failure), Some(letter)) = (&mut attempt.failure, letter)
+        && failure.cause() == v1::Cause::Expired
+        && letter.cause != Cause::Expired
+        && letter.run.0 == attempt.run
+    {
+        let name = convert::cause(letter.cause).as_str_name();
+        let cause = name.trim_start_matches("CAUSE_").to_lowercase();
+        let status = letter.status.map(|status| format!(", status {status}"));
+        failure.why += &format!(
+            "; the destination's last failure: {cause}{}",
+            status.unwrap_or_default()
+        );
+    }
+    attempt
 }
 
 /// Returns what happens next to a delivery, based on its state and the state of its destination.
@@ -342,6 +365,7 @@ mod tests {
             retention: Retention::default(),
             locked: String::new(),
             wait: Wait::default(),
+            dead_letter: None,
             requests: Vec::new(),
         }
     }

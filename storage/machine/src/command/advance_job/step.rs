@@ -16,6 +16,8 @@ pub(super) struct StepLimits {
 pub(super) struct JobStep {
     pub(super) taken: Vec<DeliveryKey>,
     pub(super) passed: usize,
+    /// How many of the `passed` deliveries the job has already counted as taken.
+    pub(super) already_taken: usize,
     pub(super) cursor: JobCursor,
     pub(super) last: bool,
 }
@@ -26,6 +28,7 @@ impl JobStep {
         Self {
             taken: Vec::new(),
             passed: 0,
+            already_taken: 0,
             cursor,
             last: true,
         }

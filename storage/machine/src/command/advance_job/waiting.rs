@@ -2,11 +2,13 @@
 //! retried and that failed again is skipped, so the job never retries a delivery twice.
 
 use pushrail_model::delivery::{Delivery, DeliveryKey};
+use pushrail_model::format::FORMAT_V4;
 use pushrail_model::job::{Job, JobCursor};
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::command::advance_job::step::{JobStep, StepLimits};
 use crate::context::ApplyContext;
+use crate::format;
 use crate::keys::{DueKey, JobKey, TableKey, prefix};
 use crate::query::page::successor_key;
 use crate::store::{KeyRange, StoreError};
@@ -37,6 +39,7 @@ pub(super) fn scan_deliveries_awaiting_retry(
         ..queue_range
     };
     let read = &*context.txn;
+    let counts_once = format::current(read)? >= FORMAT_V4;
     tables::scan_keys(read, range, |row: DueKey| {
         if step.is_full(bounds) {
             return Ok(step.stop_with_rows_remaining());
@@ -66,6 +69,8 @@ pub(super) fn scan_deliveries_awaiting_retry(
             step.taken.push(delivery);
         } else {
             step.passed += 1;
+            let is_taken = found.tracked_by.is_some_and(|by| by.job == job.number);
+            step.already_taken += usize::from(counts_once && is_taken);
         }
         Ok(continue_if(true))
     })?;

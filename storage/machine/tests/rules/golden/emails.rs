@@ -81,6 +81,19 @@ fn recovery_cancels_unsent_failure_permanently() {
 }
 
 #[test]
+fn message_over_limit_still_cancels_contradicted_one() {
+    let mut machine = machine_with_two_emails();
+    for key in 2..=10 {
+        machine.run(queue(key, EmailTopic::Failing));
+    }
+    machine.run(queue(11, EmailTopic::Recovered));
+
+    machine.run(queue(12, EmailTopic::Failing));
+
+    assert!(pending(&machine).is_empty());
+}
+
+#[test]
 fn removed_contact_gets_no_pending_email() {
     let mut machine = machine_with_two_emails();
 
