@@ -21,7 +21,6 @@ use pushrail_machine::query::{config, health};
 use pushrail_machine::store::StoreReader;
 use pushrail_model::destination::{Destination, DestinationSpec};
 use pushrail_model::event::{EventDetails, EventType};
-use pushrail_model::health::Reason;
 use pushrail_model::ids::{AttemptNumber, DeliveryId, DestinationId, EventId, EventSeq, TenantId, TenantNo};
 use pushrail_model::outcome::Outcome;
 use pushrail_model::shard::Partition;
@@ -132,8 +131,10 @@ impl ApiOperations {
             let pacer =
                 waits::estimate_pacer(view, tenant.number, &destination, ATTEMPTS_READ_MAX, state_time)?;
             let is_failing = inputs.latest.failures > 0 || pacer.is_probing();
-            let has_fault =
-                inputs.latest.failures > 0 || inputs.expired || inputs.evaluate().1 == Reason::Rate;
+            // Recent failures must be cleared even while there are too few attempts for a failure rate.
+            let failed_recently =
+                inputs.recent.failed > 0 && inputs.latest.cleared < inputs.latest.last_failed_at();
+            let has_fault = inputs.latest.failures > 0 || inputs.expired || failed_recently;
             Ok(Some((destination, tenant_key, is_failing, has_fault)))
         };
         let queried = self.query_tenant(freshness, &tenant, query).await?;
