@@ -19,7 +19,7 @@ const OVERLAP_MAX: u64 = 20;
 /// A little more than the documented period over which health is rated.
 const HEALTH_PERIOD: u64 = 17 * MINUTE;
 /// Health looks only at a sample of a longer queue.
-const HEALTH_SAMPLE: usize = 8;
+const HEALTH_SAMPLE: usize = 32;
 
 pub(crate) fn check_order(model: &Model, report: &mut Report) {
     let requests = model.new_requests();

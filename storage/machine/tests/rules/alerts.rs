@@ -154,7 +154,7 @@ fn waits_are_found_among_events_scheduled_for_later() {
     let mut machine = machine_in_format(FORMAT_V4);
     for delay in [30 * MINUTE, 20 * DAY] {
         let at = machine.time.plus(Span::from_secs(delay));
-        for key in 0..10 {
+        for key in 0..20 {
             publish_with(&mut machine, |event| {
                 event.details.deliver_at = Some(at);
                 event.details.ordering_key = format!("{delay}/{key}");

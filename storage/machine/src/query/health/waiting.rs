@@ -16,6 +16,10 @@ use crate::tables::{self, events};
 
 /// The number of deliveries that are read at each place. Each may cost a read from disk.
 const SAMPLE_ROWS: usize = 8;
+/// A queue of up to this many deliveries is read completely, which costs no more than a sample.
+const SHORT_QUEUE_ROWS: usize = 32;
+/// The number of queue entries that are searched for the oldest events. They are adjacent, so this is cheap.
+const SEARCHED_ROWS: usize = 256;
 
 /// How long the sampled deliveries have waited.
 #[derive(Default)]
@@ -44,8 +48,8 @@ impl Waits {
     }
 }
 
-/// Samples a queue of `scheduled` deliveries: its head, the next retries, the retries with the longest backoff, and the
-/// oldest deliveries that wait for an earlier event.
+/// Samples a queue of `scheduled` deliveries: its head, the oldest events near it, the next retries, the retries with
+/// the longest backoff, and the oldest deliveries that wait for an earlier event.
 pub(super) fn sample(
     read: &dyn StoreReader,
     queue: QueueKey,
@@ -53,20 +57,19 @@ pub(super) fn sample(
     now: Timestamp,
 ) -> Result<Waits, StoreError> {
     let scheduled = usize::try_from(scheduled).unwrap_or(usize::MAX);
-    let list_from = |due| {
-        due::list_after(
-            read,
-            queue,
-            (due, EventSeq::ZERO),
-            NEVER,
-            SAMPLE_ROWS.min(scheduled),
-        )
-    };
-    let mut rows = BTreeSet::from_iter(list_from(Timestamp::ZERO)?);
-    if scheduled > SAMPLE_ROWS {
-        rows.extend(list_from(now)?);
+    let list_from =
+        |due, count: usize| due::list_after(read, queue, (due, EventSeq::ZERO), NEVER, count.min(scheduled));
+    let mut front = list_from(Timestamp::ZERO, SEARCHED_ROWS)?;
+    let mut rows = BTreeSet::new();
+    if scheduled <= SHORT_QUEUE_ROWS {
+        rows.extend(front);
+    } else {
+        rows.extend(front.iter().take(SAMPLE_ROWS));
+        front.sort_unstable_by_key(|(_, seq)| *seq);
+        rows.extend(front.iter().take(SAMPLE_ROWS));
+        rows.extend(list_from(now, SAMPLE_ROWS)?);
         rows.extend(last_due_within_day(read, queue, now)?);
-        rows.extend(list_from(NEVER)?);
+        rows.extend(list_from(NEVER, SAMPLE_ROWS)?);
     }
     let mut waits = Waits::default();
     let mut retried_with_key = BTreeSet::new();
