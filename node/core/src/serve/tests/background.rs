@@ -36,7 +36,7 @@ async fn background_task_exit_fails_node() {
         seen.push(failure.reason);
         running.stop().await;
     }
-    assert_eq!(seen.len(), 12, "{seen:?}");
+    assert_eq!(seen.len(), 13, "{seen:?}");
     assert!(
         seen.contains(&"upkeep ended: it was dropped".to_owned()),
         "{seen:?}"
