@@ -20,7 +20,6 @@ const STORED: &[(&str, &[&str])] = &[
     ("command/advance_backfill", &["events in a step", "job"]),
     ("command/advance_job", &["dead letters in a step", "job"]),
     ("command/assign_subject", &["tenant"]),
-    ("command/queue_email", &["emails"]),
     ("command/set_contacts", &["tenant"]),
     ("command/rotate_issuer_key", &["published signing keys"]),
     ("command/cancel_job", &["tenant", "job"]),
