@@ -3,10 +3,11 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use harness::api_client::{ApiClient, event, incompressible_bytes, local_consistency};
 use harness::cluster::{Cluster, ClusterOptions};
-use harness::eventually::eventually;
+use harness::eventually::{assert_holds_for, eventually};
 use harness::http::get;
 use harness::load::{LoadGenerator, LoadPlan};
 use harness::response_script::ResponseScript;
@@ -16,7 +17,7 @@ use tonic::Code;
 
 use crate::private::OLD_KEY;
 use crate::replicas::assert_replicas_identical;
-use crate::snapshots::{SLOW, publish_large_events, wait_for_snapshot_bytes};
+use crate::snapshots::{SLOW, publish_large_events, read_metric, wait_for_snapshot_bytes};
 use crate::terminal::CliTerminal;
 use crate::test_env::{TestEnv, WAIT_TIMEOUT, wait_for_log, wait_for_nonzero_metric};
 
@@ -168,6 +169,13 @@ async fn erasure_waits_for_node_and_backup_until_time_runs_out() {
     let id = cluster.leader().await;
     let api = cluster.api(id);
     let erased = [publish(&api, 1, 20_000).await];
+    // A node counts the 24 hours from the last time that it found nothing to erase, which it checks once a second.
+    let address = cluster.node(id).http_address();
+    assert_holds_for("nothing is pending", Duration::from_secs(4), || async {
+        let pending = read_metric(address, "pushrail_key_erasure_pending").await?;
+        (pending == 0).then_some(()).ok_or(pending.to_string())
+    })
+    .await;
     api.publish(event("globex", "orders.paid", "{}")).await.unwrap();
     wait_for_metric(cluster, id, "pushrail_key_erasure_pending 1").await;
     let mut maintenance = MaintenanceClient::new(api.channel());
