@@ -107,7 +107,7 @@ scenario("the guide leads from a customer's sign-up to a verified webhook in the
     let portal = await openWebhooks(page);
     await sees(portal, "Parcel Shop");
     await sees(portal, "Globex Ltd");
-    for (const name of ["Add destination", "Webhook"]) await press(portal, name);
+    await press(portal, "Add destination");
     await field(portal, "Name").fill("orders");
     await field(portal, "URL").fill(`http://127.0.0.1:${RECEIVER_PORT}/`);
     await portal.getByRole("checkbox", { name: "order.paid" }).check();
