@@ -4,7 +4,7 @@
 //! after it is reserved and before it is used.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net;
@@ -43,7 +43,7 @@ impl ReservedPort {
             // Order: bind the port's abstract socket name before checking that the port is free, so that two processes
             // cannot both find it free.
             let held = lock_port(number);
-            if held.is_ok() && TcpListener::bind((Ipv4Addr::LOCALHOST, number)).is_ok() {
+            if held.is_ok() && try_bind(number).is_ok() {
                 return Self {
                     number,
                     _lock: held.ok(),
@@ -80,6 +80,14 @@ impl ReservedPort {
     pub fn address(&self) -> SocketAddr {
         SocketAddr::from((Ipv4Addr::LOCALHOST, self.number))
     }
+}
+
+/// Checks that a port is free, without listening on it. A child process that another thread is starting briefly
+/// inherits the socket, and a listening one would block the port meanwhile.
+fn try_bind(number: u16) -> io::Result<()> {
+    let socket = tokio::net::TcpSocket::new_v4()?;
+    socket.set_reuseaddr(true)?;
+    socket.bind((Ipv4Addr::LOCALHOST, number).into())
 }
 
 fn is_fixed(number: u16) -> bool {
