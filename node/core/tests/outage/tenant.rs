@@ -14,7 +14,7 @@ use crate::rules;
 use crate::steps::{Action, EventKind, Settings, Step};
 
 const DESTINATION: &str = "hook";
-/// The concurrency and the rate limit. It exceeds any backlog, so that jobs finish while the clock stands still.
+/// The concurrency and the rate limit. It exceeds any backlog, so that jobs finish without advancing the clock.
 const CAPACITY: u32 = 250;
 /// About how many events a replay of a time range selects.
 const RANGE_EVENTS: usize = 10;
