@@ -47,7 +47,7 @@ def proxy(address: str, faults: Faults) -> type[Handler]:
 
     class Proxy(Handler):
         def do_POST(self) -> None:
-            node = http.client.HTTPConnection(address, timeout=30)
+            node = http.client.HTTPSConnection(address, timeout=30, context=faults.cluster.client_tls)
             try:
                 node.request("POST", self.path, self.body(), dict(self.headers))
                 response = node.getresponse()
@@ -97,7 +97,7 @@ def main(publish: str, folder: str) -> None:
     arrived: dict[int, set[str]] = defaultdict(set)
     with ExitStack() as stack:
         hook = stack.enter_context(serve(receiver(arrived)))
-        cluster = stack.enter_context(three_nodes())
+        cluster = stack.enter_context(three_nodes(has_tls=True))
         cluster.api("tenants", {"tenant": TENANT})
         webhook = {"destination": "hook", "kind": "webhook", "settings": {"url": f"http://{hook.address}/"}}
         cluster.api(f"tenants/{TENANT}/destinations", webhook)
@@ -105,12 +105,14 @@ def main(publish: str, folder: str) -> None:
         key = cluster.api("api-keys", {"api_key": "sdk", "role": "publisher", "tenant": TENANT})["secret"]
         faults, leader = Faults(cluster), cluster.leader()
         leader_first = sorted(cluster.http, key=lambda node: node != leader)
-        proxies = [stack.enter_context(serve(proxy(cluster.http[node], faults))) for node in leader_first]
-        addresses = ",".join(f"http://{server.address}" for server in proxies)
+        proxies = [
+            stack.enter_context(serve(proxy(cluster.http[node], faults), cluster.server_tls)) for node in leader_first
+        ]
+        addresses = ",".join(f"https://{server.address}" for server in proxies)
 
         output = subprocess.run(
             [publish, folder, addresses, TENANT, str(COUNT)],
-            env=os.environ | {"PUSHRAIL_API_KEY": key},
+            env=os.environ | cluster.trust_variables() | {"PUSHRAIL_API_KEY": key},
             stdout=subprocess.PIPE,
             text=True,
             timeout=PUBLISH_SECONDS,

@@ -48,8 +48,9 @@ type Error struct {
 	// IdempotencyKey is the idempotency key or request ID that was sent. Use it to repeat the call safely.
 	IdempotencyKey string
 
-	cause       error
-	isTransient bool // Whether a later attempt, or another node, may succeed.
+	cause        error
+	isTransient  bool // Whether a later attempt, or another node, may succeed.
+	isTLSMistake bool // Whether this node will fail until it or the client is reconfigured.
 }
 
 // Violation describes an invalid field.
@@ -102,7 +103,7 @@ func (e *Error) after(earlier *Error) *Error {
 		return &combined
 	}
 	// An earlier response, such as NO_QUORUM, explains more than a failed connection does.
-	if e.Reason == ReasonUnreachable && earlier.Reason != ReasonUnreachable {
+	if e.Reason == ReasonUnreachable && earlier.Reason != ReasonUnreachable && !e.isTLSMistake {
 		combined.Reason, combined.Message, combined.Status = earlier.Reason, earlier.Message, earlier.Status
 	}
 	if earlier.Accepted == AcceptedUnknown {

@@ -14,7 +14,8 @@ import (
 type NewEvent struct {
 	// Type is the event type, such as order.paid.
 	Type string
-	// Data is the payload as a value, which is encoded with encoding/json.
+	// Data is the payload as a value, which is encoded with encoding/json. That turns a []byte into a base64 string, and
+	// puts a string in quotes. If you already have JSON, use Payload.
 	Data any
 	// Payload is the payload as bytes, which are sent unchanged.
 	Payload []byte
@@ -84,7 +85,7 @@ func (c *Client) Publish(ctx context.Context, tenant string, event NewEvent) (*R
 func (c *Client) PublishBatch(ctx context.Context, tenant string, events []NewEvent) ([]BatchResult, error) {
 	results := make([]BatchResult, len(events))
 	var chunk []*pendingEvent
-	var outage *Error // The error of the request that ran out of time. No further request is sent after it.
+	var outage *Error // The error of the request that ran out of time or nodes. No further request is sent after it.
 	size := 0
 	flush := func() {
 		if outage == nil {
@@ -126,14 +127,15 @@ type pendingEvent struct {
 }
 
 // publishChunk sends events that fit into one request, retries those that fail transiently, and sets all results.
-// If it runs out of time, it returns the error of an event that it would have retried.
+// If it runs out of time or nodes, it returns the error of an event that it would have retried.
 func (c *Client) publishChunk(ctx context.Context, chunk []*pendingEvent) (outage *Error) {
 	ctx, cancel := c.withTimeout(ctx, 0)
 	defer cancel()
+	var mistakes tlsMistakes
 	for pending, retries := chunk, 0; len(pending) > 0; retries++ {
 		var again []*pendingEvent
 		var delay time.Duration
-		for i, err := range c.attemptBatch(ctx, pending) {
+		for i, err := range c.attemptBatch(ctx, pending, &mistakes) {
 			if err == nil {
 				continue
 			}
@@ -145,7 +147,7 @@ func (c *Client) publishChunk(ctx context.Context, chunk []*pendingEvent) (outag
 				}
 			}
 		}
-		if pending = again; len(pending) > 0 && !backOff(ctx, retries, delay) {
+		if pending = again; len(pending) > 0 && (mistakes.coverAll(c) || !backOff(ctx, retries, delay)) {
 			outage = pending[0].failure
 			break
 		}
@@ -159,7 +161,7 @@ func (c *Client) publishChunk(ctx context.Context, chunk []*pendingEvent) (outag
 }
 
 // attemptBatch sends one request, stores the receipts, and returns an error or nil for each event.
-func (c *Client) attemptBatch(ctx context.Context, events []*pendingEvent) []*Error {
+func (c *Client) attemptBatch(ctx context.Context, events []*pendingEvent, mistakes *tlsMistakes) []*Error {
 	body := []byte(`{"events":[`)
 	for i, event := range events {
 		if i > 0 {
@@ -169,9 +171,11 @@ func (c *Client) attemptBatch(ctx context.Context, events []*pendingEvent) []*Er
 	}
 	call := call{method: http.MethodPost, path: "/v1/events:publish", body: append(body, "]}"...), isBatch: true}
 	var response publishBatchResponse
-	server := c.current.Load()
+	server := mistakes.nextServer(c)
 	err := c.attempt(ctx, server, call, &response)
-	if err == nil && len(response.Results) != len(events) {
+	if err != nil {
+		mistakes.record(server, err)
+	} else if len(response.Results) != len(events) {
 		err = unexpected("the response has %d results for %d events", len(response.Results), len(events))
 	}
 	failures := make([]*Error, len(events))

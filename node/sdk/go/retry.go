@@ -34,15 +34,18 @@ func invoke[Response any](ctx context.Context, c *Client, call call, request any
 	ctx, cancel := c.withTimeout(ctx, call.wait)
 	defer cancel()
 	var failure *Error
+	var mistakes tlsMistakes
 	for retries := 0; ; retries++ {
 		response := new(Response)
-		err := c.attempt(ctx, c.current.Load(), call, response)
+		server := mistakes.nextServer(c)
+		err := c.attempt(ctx, server, call, response)
 		if err == nil {
 			return response, nil
 		}
+		mistakes.record(server, err)
 		failure = err.after(failure)
 		isSafe := call.isRepeatable() || err.Accepted == AcceptedNo
-		if !err.isTransient || !isSafe || !backOff(ctx, retries, err.RetryAfter) {
+		if !err.isTransient || !isSafe || mistakes.coverAll(c) || !backOff(ctx, retries, err.RetryAfter) {
 			return nil, finish(ctx, failure, call.key)
 		}
 	}
@@ -52,7 +55,7 @@ func (c *Client) withTimeout(ctx context.Context, wait Duration) (context.Contex
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, c.config.Timeout+time.Duration(wait))
+	return context.WithTimeout(ctx, c.config.Timeout+wait.length())
 }
 
 // backOff waits before a retry. It returns false if the context ends first, or would.
@@ -126,7 +129,7 @@ func (c *Client) exchange(ctx context.Context, server string, call call) (*http.
 	}
 	attemptCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	limit := c.config.AttemptTimeout + time.Duration(call.wait)
+	limit := c.config.AttemptTimeout + call.wait.length()
 	timer := time.AfterFunc(limit, cancel)
 	defer timer.Stop()
 	// A custom transport may not call these hooks, so a request counts as unsent only if GetConn was called.
@@ -160,6 +163,9 @@ func (c *Client) exchange(ctx context.Context, server string, call call) (*http.
 		if body, err = io.ReadAll(io.LimitReader(response.Body, responseBytesMax)); err == nil {
 			return response, body, nil
 		}
+	}
+	if mistake := tlsMistake(server, err, isConnected.Load()); mistake != nil {
+		return nil, nil, mistake
 	}
 	if ctx.Err() != nil {
 		err = ctx.Err()
@@ -201,7 +207,7 @@ func decode(response *http.Response, body []byte, into any) *Error {
 	} else if date, failure := http.ParseTime(header); failure == nil && time.Until(date) > 0 {
 		err.RetryAfter = time.Until(date)
 	}
-	err.Status = status
+	err.Status, err.isTLSMistake = status, err.Reason == "TLS_REQUIRED"
 	err.isTransient = status == 408 || status >= 502 && status <= 504 || status == 429 && header != ""
 	return err
 }

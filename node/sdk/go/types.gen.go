@@ -596,7 +596,8 @@ type CreateAPIKeyRequest struct {
 	// The tenant to limit the key to. Required for the role `tenant`, and for `publisher` and `reader` unless
 	// `all_tenants` is true. Not allowed for the other roles.
 	Tenant string `json:"tenant,omitempty"`
-	// How long the key is valid. By default, it is valid until it is revoked.
+	// How long the key is valid. By default, it is valid until it is revoked. A plain 0 leaves the field unset,
+	// unlike ZeroDuration.
 	TTL Duration `json:"ttl,omitempty"`
 }
 
@@ -624,7 +625,8 @@ type CreateDestinationRequest struct {
 	// The ID to assign: 1 to 128 characters from A-Z, a-z, 0-9, `-`, `_` and `.`. Generated if empty.
 	Destination string `json:"destination,omitempty"`
 	// The destination is disabled automatically once all its attempts have failed for this long: 1 hour to 30
-	// days. Zero means that it is never disabled for this reason. Defaults to 5 days.
+	// days. ZeroDuration means that it is never disabled for this reason. Defaults to 5 days. A plain 0 leaves the
+	// field unset, unlike ZeroDuration.
 	DisableAfter Duration `json:"disable_after,omitempty"`
 	// If true, a dead letter blocks later events with the same ordering key until it is replayed, is discarded or
 	// expires. By default, later events are sent.
@@ -720,7 +722,7 @@ type CreatePortalLinkRequest struct {
 	// The theme of the link's sessions. Defaults to the theme in the portal's settings.
 	Theme Theme `json:"theme,omitempty"`
 	// How long the link's sessions remain valid, measured from when the link is created. Up to 24 hours. Defaults
-	// to 1 hour.
+	// to 1 hour. A plain 0 leaves the field unset, unlike ZeroDuration.
 	TTL Duration `json:"ttl,omitempty"`
 }
 
@@ -1570,11 +1572,12 @@ type ExplicitWaitsInput []Duration
 
 // Exponential backoff. The first delay is `first`, and each later one is `factor` times as long, up to `cap`.
 type ExponentialWaitsInput struct {
-	// The longest delay, up to 7 days. Defaults to 6 hours.
+	// The longest delay, up to 7 days. Defaults to 6 hours. A plain 0 leaves the field unset, unlike ZeroDuration.
 	Cap Duration `json:"cap,omitempty"`
 	// The factor by which each delay grows: 1 to 100. Defaults to 4 if 0.
 	Factor int64 `json:"factor,omitempty"`
-	// The delay before the first retry. Must be greater than zero and at most 7 days. Defaults to 5 seconds.
+	// The delay before the first retry. Must be greater than zero and at most 7 days. Defaults to 5 seconds. A
+	// plain 0 leaves the field unset, unlike ZeroDuration.
 	First Duration `json:"first,omitempty"`
 	// The number of retries, up to 50. Defaults to 10.
 	Retries *int64 `json:"retries,omitempty"`
@@ -3579,14 +3582,18 @@ type Retention struct {
 
 // How long a tenant's data is kept. When you create a tenant, unset fields get their defaults.
 type RetentionInput struct {
-	// How long an attempt is kept after it starts: 1 to 365 days. Defaults to 90 days.
+	// How long an attempt is kept after it starts: 1 to 365 days. Defaults to 90 days. A plain 0 leaves the field
+	// unset, unlike ZeroDuration.
 	Attempts Duration `json:"attempts,omitempty"`
-	// How long a dead letter is kept before it expires: 1 to 90 days. Defaults to 14 days.
+	// How long a dead letter is kept before it expires: 1 to 90 days. Defaults to 14 days. A plain 0 leaves the
+	// field unset, unlike ZeroDuration.
 	DeadLetters Duration `json:"dead_letters,omitempty"`
 	// How long an event and its payload are kept after the event is accepted: 1 to 365 days. Defaults to 30 days.
-	// An event is kept longer while a scheduled delivery or a dead letter needs it.
+	// An event is kept longer while a scheduled delivery or a dead letter needs it. A plain 0 leaves the field
+	// unset, unlike ZeroDuration.
 	Events Duration `json:"events,omitempty"`
-	// How long an idempotency key is remembered after its first use: 1 hour to 7 days. Defaults to 24 hours.
+	// How long an idempotency key is remembered after its first use: 1 hour to 7 days. Defaults to 24 hours. A
+	// plain 0 leaves the field unset, unlike ZeroDuration.
 	IdempotencyKeys Duration `json:"idempotency_keys,omitempty"`
 }
 
@@ -3644,13 +3651,15 @@ type RetryPolicy struct {
 // The delays between the retries of a delivery, and when to stop retrying.
 type RetryPolicyInput struct {
 	// The minimum delay after a failure that indicates overload, such as a timeout or HTTP 429, 502 to 504 or 520
-	// to 529. It does not apply if the receiver requests a specific delay. Up to 7 days. Defaults to 60 seconds.
+	// to 529. It does not apply if the receiver requests a specific delay. Up to 7 days. Defaults to 60 seconds. A
+	// plain 0 leaves the field unset, unlike ZeroDuration.
 	Floor Duration               `json:"floor,omitempty"`
 	Waits *RetryPolicyInputWaits `json:"waits,omitempty"`
 	// How long a delivery can be retried, measured from when its first attempt is due. Must be greater than zero
 	// and at most 7 days. Defaults to 24 hours. No retry is scheduled after this window ends. Time during which
 	// the destination is paused or disabled does not count. If the receiver requests a delay that ends after the
-	// window, one last attempt is made shortly before the window ends.
+	// window, one last attempt is made shortly before the window ends. A plain 0 leaves the field unset, unlike
+	// ZeroDuration.
 	Window Duration `json:"window,omitempty"`
 }
 
@@ -3715,8 +3724,8 @@ type RotateCredentialRequest struct {
 	// The new credential, as a JSON object of up to 16 KiB. If you omit a field that Pushrail can generate, such
 	// as a signing secret, it gets a new value. Other omitted fields keep their values.
 	Credential map[string]any `json:"credential,omitempty"`
-	// How long the previous credential remains valid, up to 7 days. Defaults to 24 hours. Zero invalidates all
-	// previous credentials immediately.
+	// How long the previous credential remains valid, up to 7 days. Defaults to 24 hours. ZeroDuration invalidates
+	// all previous credentials immediately. A plain 0 leaves the field unset, unlike ZeroDuration.
 	Overlap Duration `json:"overlap,omitempty"`
 	// An ID that makes the request safe to retry, up to 128 bytes. For at least 24 hours, a retry with the same ID
 	// returns the same credential, or none if it has been rotated again since. If empty, an ID is generated and a
@@ -3741,7 +3750,8 @@ type RotateCredentialResponse struct {
 
 // RotateIssuerKeyRequest is the argument of Issuer.RotateKey.
 type RotateIssuerKeyRequest struct {
-	// How long the new key is published before it signs, up to 7 days. Defaults to 24 hours.
+	// How long the new key is published before it signs, up to 7 days. Defaults to 24 hours. A plain 0 leaves the
+	// field unset, unlike ZeroDuration.
 	Overlap Duration `json:"overlap,omitempty"`
 	// An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect
 	// for at least 24 hours. If empty, an ID is generated and a retry counts as a new request.
@@ -4266,13 +4276,14 @@ type UpdateEventTypeRequest struct {
 	Deprecated *bool `json:"deprecated,omitempty"`
 	// A plain-text description of when events of this type are sent. Up to 8 KiB.
 	Description *string `json:"description,omitempty"`
-	// An example of the payload, as JSON of up to 256 KiB without whitespace. An empty string removes the example.
+	// An example of the payload, as JSON of up to 256 KiB without whitespace. json.RawMessage("null") removes the
+	// example.
 	Example json.RawMessage `json:"example,omitempty"`
 	// An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect
 	// for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry
 	// counts as a new request.
 	RequestID string `json:"request_id,omitempty"`
-	// The JSON Schema of the payload, up to 512 KiB without whitespace. An empty string removes the schema.
+	// The JSON Schema of the payload, up to 512 KiB without whitespace. A pointer to a nil map removes the schema.
 	Schema *map[string]any `json:"schema,omitempty"`
 	// The expected current version, as returned by Get, List or the previous change.
 	Version int64 `json:"version,omitempty"`

@@ -5,6 +5,7 @@ package pushrail
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 )
@@ -32,11 +33,23 @@ func (c Consistency) MarshalJSON() ([]byte, error) {
 	return json.Marshal(string(c))
 }
 
-// Duration is a time.Duration that is written in seconds, such as "1.5s".
+// Duration is a time.Duration that is written in seconds, such as "1.5s". In a request, a field of this type with the
+// value 0 is unset, so its default applies. To send zero, use ZeroDuration.
 type Duration time.Duration
 
+// ZeroDuration sends a duration of zero, as in `Overlap: pushrail.ZeroDuration`. It is a marker for requests, so do not
+// calculate with it. A response has a plain 0 instead.
+const ZeroDuration Duration = math.MinInt64 + 1 // Time.Sub returns MinInt64 itself when it overflows.
+
+func (d Duration) length() time.Duration {
+	if d == ZeroDuration {
+		return 0
+	}
+	return time.Duration(d)
+}
+
 func (d Duration) String() string {
-	sign, length := "", time.Duration(d)
+	sign, length := "", d.length()
 	if length < 0 {
 		sign, length = "-", -length
 	}

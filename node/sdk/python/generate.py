@@ -15,6 +15,8 @@ from typing import Any
 
 HEADER = "# Generated from the OpenAPI document. To update this file, run `UPDATE=1 tests/sdk/run python`."
 Json = dict[str, Any]
+# The application chooses the values of these fields.
+ID_FIELDS = {"api_key", "destination", "idempotency_key", "ordering_key", "request_id", "route", "tenant"}
 
 
 @dataclass
@@ -55,7 +57,8 @@ def request_schema(bindings: list[tuple[str, str, Json]], schemas: Json) -> Json
         if "$ref" in schema:
             fields = schemas[schema_name(schema)].get("properties", {}) | fields
         else:
-            fields["document"] = {"anyOf": [schema, {"type": "string"}], "description": body["description"]}
+            forms = [schema, {"type": "string"}, {"type": "string", "format": "binary"}]
+            fields["document"] = {"anyOf": forms, "description": body["description"]}
             required.append("document")
     return {"type": "object", "properties": fields, "required": required}
 
@@ -98,6 +101,31 @@ def read_services(document: Json) -> dict[str, list[Method]]:
     return services
 
 
+def widen(name: str, schema: Json) -> Json:
+    """Adds the other forms that the client or the node accepts to the schema of a request's field."""
+    if "properties" in schema:
+        return schema | {"properties": {key: widen(key, field) for key, field in schema["properties"].items()}}
+    if "anyOf" in schema:
+        return schema | {"anyOf": [widen(name, form) for form in schema["anyOf"]]}
+    duration = {"type": "string", "customTypePath": "datetime.timedelta"}
+    forms: list[Json]
+    if schema.get("format") == "date-time":
+        forms = [{"type": "string", "customTypePath": "datetime.datetime"}]
+    elif "1.5s" in schema.get("examples", []):
+        forms = [duration]
+    elif "1.5s" in schema.get("items", {}).get("examples", []):
+        forms = [{"type": "array", "items": duration}]
+    elif name in ID_FIELDS and schema.get("type") == "string":
+        forms = [{"type": "integer"}, {"type": "string", "customTypePath": "uuid.UUID"}]
+    elif schema.get("$ref", "").endswith("/LabelsInput"):
+        forms = [{"type": "object", "additionalProperties": {"type": "string"}}]
+    else:
+        return schema
+    # The generator would declare an alias for each form that has constraints.
+    plain = {key: schema[key] for key in ("$ref", "type", "items") if key in schema}
+    return {"anyOf": [plain, *forms], "description": schema.get("description", "")}
+
+
 def method_source(method: Method, prefix: str) -> str:
     result, call = f"types.{method.response}", f"self._transport.call({method.operation}, request, timeout)"
     keyword = "def"
@@ -111,7 +139,7 @@ def method_source(method: Method, prefix: str) -> str:
         keyword, call = "async def", f"cast({result}, await {call})"
     else:
         call = f"cast({result}, {call})"
-    parameters = f"self, *, timeout: float | None = None, **request: Unpack[types.{method.request}]"
+    parameters = f"self, *, timeout: Seconds | None = None, **request: Unpack[types.{method.request}]"
     return f'''
     {keyword} {method.name}({parameters}) -> {result}:
         """{method.summary}."""
@@ -130,6 +158,7 @@ from . import types
 from ._operation import Operation
 from ._pages import AsyncPages, Pages
 from ._transport import AsyncTransport, Transport
+from ._values import Seconds
 '''
     for prefix in ("", "Async"):
         constructor = f"    def __init__(self, transport: {prefix}Transport) -> None:\n"
@@ -146,6 +175,10 @@ def main(document_path: str, folder: str) -> None:
     document = json.loads(Path(document_path).read_text())
     types, services = Path(folder, "types.py"), Path(folder, "services.py")
     services.write_text(services_source(read_services(document)))
+    schemas = document["components"]["schemas"]
+    # `portal_link` takes its arguments from the schema of the body.
+    inputs = [name for name in schemas if name.endswith(("Arguments", "Input", "CreatePortalLinkRequest"))]
+    schemas |= {name: widen(name, schemas[name]) for name in inputs}
     generator = [
         *(sys.executable, "-m", "datamodel_code_generator", "--input-file-type", "openapi", "--output", str(types)),
         *("--output-model-type", "typing.TypedDict", "--target-python-version", "3.11", "--formatters", "builtin"),

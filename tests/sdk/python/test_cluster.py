@@ -1,28 +1,32 @@
-"""Tests the SDK against three real nodes."""
+"""Tests the SDK against three real nodes that require TLS."""
 
 import asyncio
+import os
 import queue
 import re
+import time
 import uuid
 from collections.abc import Iterator
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from pushrail import AsyncPushrail, NewEvent, Pushrail, PushrailError, verify_webhook
 
 from cluster import PATIENCE_SECONDS, Cluster, Handler, serve, three_nodes
+from tls_cases import tls_cases
 
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:
-    with three_nodes() as nodes:
+    with three_nodes(has_tls=True) as nodes, mock.patch.dict(os.environ, nodes.trust_variables()):
         yield nodes
 
 
 @pytest.fixture
 def client(cluster: Cluster) -> Iterator[Pushrail]:
-    with Pushrail(list(cluster.http.values()), api_key=cluster.key) as pushrail:
+    with Pushrail(list(map(cluster.url, cluster.http)), api_key=cluster.key) as pushrail:
         yield pushrail
 
 
@@ -90,7 +94,7 @@ def test_errors_name_the_reason_and_the_field(client: Pushrail, tenant: str) -> 
 
 def test_the_asynchronous_client_changes_and_reads_objects(cluster: Cluster, tenant: str) -> None:
     async def run() -> None:
-        async with AsyncPushrail(cluster.http[2], api_key=cluster.key) as client:
+        async with AsyncPushrail(cluster.url(2), api_key=cluster.key) as client:
             receipts = await asyncio.gather(*(client.publish(tenant, type="a", data=n) for n in range(20)))
             for receipt in receipts:
                 await client.events.explain(event=receipt["event"])
@@ -104,16 +108,64 @@ def test_the_asynchronous_client_changes_and_reads_objects(cluster: Cluster, ten
             await client.event_types.import_(document={"event_types": [{"event_type": "order.paid"}]})
             assert [one["event_type"] async for one in client.event_types.list()] == ["order.paid"]
 
-            assert (await client.portal_link(tenant))["url"].startswith(f"http://{cluster.http[2]}/")
+            assert (await client.portal_link(tenant))["url"].startswith(f"{cluster.url(2)}/")
             await client.tenants.delete(tenant=tenant, cascade=True)
 
     asyncio.run(run())
 
 
+def test_a_burst_of_calls_succeeds(cluster: Cluster, tenant: str) -> None:
+    async def run() -> set[str]:
+        async with AsyncPushrail(cluster.url(1), api_key=cluster.key, timeout=2 * PATIENCE_SECONDS) as client:
+            receipts = await asyncio.gather(*(client.publish(tenant, type="a", data=n) for n in range(600)))
+            return {receipt["event"] for receipt in receipts}
+
+    assert len(asyncio.run(run())) == 600
+
+
+def test_arguments_can_be_python_values(client: Pushrail, cluster: Cluster) -> None:
+    key, hour = uuid.uuid4(), timedelta(hours=1)
+    since = datetime.now(UTC) - hour
+
+    stored = client.tenants.create(tenant=42, labels={"plan": "pro"}, retention={"events": 48 * hour})["tenant"]
+    receipt = client.publish(42, type="a", data=1, idempotency_key=key, attributes={"order": key}, timeout=hour)
+    client.destinations.create(tenant=42, destination=key, kind="webhook", settings={"url": cluster.url(1)})
+    client.routes.create(tenant=42, destination=key, pattern="b")
+
+    assert stored and stored["retention"] and stored["retention"]["events"] == "172800s"
+    assert client.publish("42", type="a", data=1, idempotency_key=str(key), attributes={"order": str(key)})["duplicate"]
+    events = client.events.list(tenant=42, since=since, order="oldest_first", wait=timedelta(seconds=1))
+    assert next(iter(events))["event"] == receipt["event"]
+    assert client.deliveries.backfill(tenant=42, destination=key, since=since)["job"]
+    assert client.portal_link(42, ttl=hour)["url"]
+    with pytest.raises(PushrailError, match="since: must have a time zone"):
+        client.deliveries.backfill(tenant=42, destination=key, since=datetime.now())
+
+
+def test_a_tls_mistake_fails_a_call_once_every_node_has_shown_it(cluster: Cluster) -> None:
+    with tls_cases(cluster) as cases:
+        for case in cases["failures"]:
+            start = time.monotonic()
+            with pytest.raises(PushrailError) as raised:
+                Pushrail(case["servers"], timeout=60).publish("acme", type="a", data=1)
+            batch = AsyncPushrail(case["servers"], timeout=60).publish_batch("acme", [{"type": "a", "data": 1}] * 501)
+            first, *_, last = asyncio.run(batch)
+
+            assert time.monotonic() - start < 50
+            for error in (raised.value, first.error):
+                assert error and (error.reason, error.accepted) == (case["reason"], case["accepted"])
+                assert re.search(case["message"], error.message)
+            assert last.error and re.match("not sent.*TLS", last.error.message)
+        for servers in cases["failovers"]:
+            Pushrail(servers, api_key=cluster.key).api_keys.create(api_key=uuid.uuid4(), role="admin")
+            asyncio.run(AsyncPushrail(servers, api_key=cluster.key).api_keys.create(api_key=uuid.uuid4(), role="admin"))
+
+
 def test_the_examples_in_the_manual_run(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     page = (Path(__file__).parents[3] / "node/sdk/python/README.md").read_text()
-    for node, address in cluster.http.items():
-        page = page.replace(f"10.0.0.{node}:7402", address)
+    for node in cluster.http:
+        page = re.sub(f"(https?://)?10.0.0.{node}:7402", cluster.url(node), page)
+    monkeypatch.chdir(cluster.ca_file.parent)
     monkeypatch.setenv("PUSHRAIL_API_KEY", cluster.key)
     cluster.api("tenants", {"tenant": "acme"})
     examples = re.findall("```python\n(.*?)```", page, re.DOTALL)

@@ -143,7 +143,8 @@ def test_child_ignores_held_session_lock(is_async: bool, address: str) -> None:
 
 def test_child_ignores_held_pool_lock(address: str) -> None:
     caller = Caller(False, address)
-    http: Any = caller.client._transport._http
+    assert isinstance(caller.client, Pushrail)
+    http: Any = caller.client._transport._clients.get().first
 
     with http._transport._pool._optional_thread_lock:
         join(spawn(caller.connection))

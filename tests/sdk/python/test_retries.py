@@ -3,17 +3,20 @@
 import asyncio
 import json
 import pickle
+import ssl
 import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
+from decimal import Decimal
 from typing import Any
 
 import httpx
 import pytest
 from pushrail import AsyncPushrail, NewEvent, Pushrail, PushrailError
 
-from cluster import Handler, serve
+from cluster import PATIENCE_SECONDS, Handler, serve
 
 RECEIPT = {"event": "evt_1", "token": "tok_2"}
 EVENT: NewEvent = {"type": "a", "data": 1}
@@ -121,6 +124,16 @@ def test_delays_grow_until_the_time_limit(delays: list[float]) -> None:
     assert delays[0] <= 0.05 and 1 <= delays[-1] <= max(delays) <= 2 and 28 <= sum(delays) < 30
 
 
+def test_a_node_that_is_down_is_retried_and_does_not_hide_a_tls_mistake(delays: list[float]) -> None:
+    expired = httpx.ConnectError("")
+    expired.__cause__ = ssl.SSLCertVerificationError("certificate has expired")
+    nodes = Nodes(expired, *[httpx.ConnectError("refused")] * 100)
+
+    error = failure(lambda: nodes.client.publish("acme", **EVENT))
+
+    assert nodes.hosts().startswith("abbb") and "refused" in error.message and "expired" in error.message
+
+
 def test_retry_after_is_honoured_unless_it_exceeds_the_time_limit(delays: list[float]) -> None:
     nodes = Nodes(problem(429, "QUOTA_EXCEEDED", retry_after="7"), problem(429, "DISK_RESERVE", retry_after="30"))
 
@@ -155,6 +168,25 @@ def test_both_clients_leave_a_node_that_hangs() -> None:
                 assert client.publish("acme", **EVENT)["event"] == asyncio.run(publish(servers)) == "evt_1"
         finally:
             released.set()
+
+
+def test_threads_queue_for_a_connection_within_their_time_limit() -> None:
+    gate = threading.Barrier(21, timeout=PATIENCE_SECONDS)
+
+    def respond(_: httpx.Request) -> httpx.Response:
+        gate.wait()
+        gate.wait()
+        return httpx.Response(200, json={"receipt": RECEIPT})
+
+    client = Pushrail("a", http_client=httpx.Client(transport=httpx.MockTransport(respond)))
+    with ThreadPoolExecutor(20) as threads:
+        for _ in range(2):
+            receipts = threads.map(lambda _: client.publish("acme", **EVENT), range(20))
+            gate.wait()
+            error = failure(lambda: client.publish("acme", timeout=0.05, **EVENT))
+            gate.wait()
+
+            assert "before the request was sent" in error.message and len(list(receipts)) == 20
 
 
 def test_a_long_poll_gets_more_time() -> None:
@@ -250,7 +282,7 @@ def test_an_unset_tenant_does_not_widen_a_call_to_all_tenants(tenant: Any) -> No
     assert failure(lambda: client.tenants.create(tenant=tenant)).field == "tenant"
 
 
-@pytest.mark.parametrize("value", [datetime(2026, 1, 1), float("nan"), "\ud800"])
+@pytest.mark.parametrize("value", [object(), Decimal("NaN"), float("nan"), "\ud800"])
 def test_a_value_that_is_not_json_raises_the_clients_error(value: Any) -> None:
     client = Nodes().client
 

@@ -44,3 +44,9 @@ class PushrailError(Exception):
 
     def __str__(self) -> str:
         return f"{self.reason}: {self.message}"
+
+
+def invalid(field: str, description: str) -> PushrailError:
+    """Creates the error for a field that the client rejects without calling the API."""
+    message = f"{field}: {description}"
+    return PushrailError("FIELD_INVALID", message, violations=[{"field": field, "description": description}])

@@ -9,9 +9,10 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Required, TypedDict
 
-from ._errors import Accepted, PushrailError
-from ._operation import Request, invalid, segment, to_json
+from ._errors import Accepted, PushrailError, invalid
+from ._operation import Request, segment
 from ._retries import Call, Session, Steps
+from ._values import Id, Seconds, fields_json, payload_json, to_id
 from .types import EventError, Receipt, Violation
 
 BATCH_EVENTS_MAX = 500
@@ -42,11 +43,11 @@ class NewEvent(TypedDict, total=False):
     """The payload, which is sent unchanged."""
     content_type: str
     """The payload's media type. Defaults to `application/json`."""
-    idempotency_key: str
+    idempotency_key: Id
     """Defaults to a random UUID, which covers the client's own retries."""
-    attributes: Mapping[str, str]
+    attributes: Mapping[str, Id]
     """Short strings to search and filter by."""
-    ordering_key: str
+    ordering_key: Id
     """Events with the same key are delivered in order."""
     time: datetime | str
     """When the event happened."""
@@ -80,9 +81,9 @@ class _Entry:
         self.result.error.idempotency_key = self.result.idempotency_key
 
 
-def publish(session: Session, tenant: str, event: NewEvent, timeout: float | None) -> Steps[Receipt]:
+def publish(session: Session, tenant: Id, event: NewEvent, timeout: Seconds | None) -> Steps[Receipt]:
     path = f"/v1/tenants/{segment('tenant', tenant)}/events:publish"
-    key, encoded = _encode(tenant, event)
+    key, encoded = _encode(session, tenant, event)
     try:
         response = yield from Call(session, timeout).send(Request("POST", path, b'{"event":%b}' % encoded, key))
     except PushrailError as error:
@@ -98,21 +99,26 @@ def publish(session: Session, tenant: str, event: NewEvent, timeout: float | Non
 
 
 def publish_batch(
-    session: Session, tenant: str, events: Iterable[NewEvent], timeout: float | None
+    session: Session, tenant: Id, events: Iterable[NewEvent], timeout: Seconds | None
 ) -> Steps[list[BatchResult]]:
     # All events are encoded first, so that an event that cannot be encoded raises before any is published.
-    entries = [_Entry(encoded, BatchResult(key)) for key, encoded in (_encode(tenant, event) for event in events)]
+    entries = [
+        _Entry(encoded, BatchResult(key)) for key, encoded in (_encode(session, tenant, event) for event in events)
+    ]
+    why = "ran out of time"
     for pending in _chunks(entries):
         call = Call(session, timeout)
         while pending := (yield from _send(call, pending)):
             errors = [entry.result.error for entry in pending if entry.result.error]
             if not (yield from call.back_off(max(_TRANSIENT_REASONS[error.reason] for error in errors))):
                 break
-        if call.has_timed_out:
+        if call.is_misconfigured:
+            why = f"failed: {call.tls_mistake}"
+        if call.has_timed_out or call.is_misconfigured:
             break
     for entry in entries:
         if not (entry.result.receipt or entry.result.error):
-            entry.fail(PushrailError("UNREACHABLE", "not sent, because an earlier request ran out of time"), "no")
+            entry.fail(PushrailError("UNREACHABLE", f"not sent, because an earlier request {why}"), "no")
     return [entry.result for entry in entries]
 
 
@@ -156,27 +162,25 @@ def _chunks(entries: list[_Entry]) -> Iterator[list[_Entry]]:
         yield chunk
 
 
-def _encode(tenant: str, event: NewEvent) -> tuple[str, bytes]:
+def _encode(session: Session, tenant: Id, event: NewEvent) -> tuple[str, bytes]:
     """Returns an event's idempotency key, and the event as the API's JSON."""
     if ("data" in event) == ("payload" in event):
         raise invalid("data", "set either `data` or `payload`")
     fields: dict[str, Any] = {name: value for name, value in event.items() if value is not None}
-    fields["tenant"], fields["event_type"] = tenant, fields.pop("type", "")
+    fields["tenant"], fields["event_type"] = to_id(tenant), fields.pop("type", "")
     fields.setdefault("content_type", "application/json")
-    key = fields["idempotency_key"] = event.get("idempotency_key") or str(uuid.uuid4())
+    key = fields["idempotency_key"] = to_id(event.get("idempotency_key")) or str(uuid.uuid4())
     if "data" in event:
         fields.pop("data", None)
-        fields["payload"] = to_json("data", event["data"]).decode()
-    elif isinstance(event["payload"], bytes):
-        fields["payload"] = {"base64": base64.b64encode(event["payload"]).decode()}
+        fields["payload"] = payload_json(event["data"], session.encoder).decode()
+    elif isinstance(event["payload"], bytes | bytearray | memoryview):
+        fields["payload"] = {"base64": base64.b64encode(bytes(event["payload"])).decode()}
+    elif not isinstance(event["payload"], str | dict | list | int | float | None):
+        # The node reports on JSON values. A model must not be converted, because only its `text` would be published.
+        raise invalid("payload", f"must be a string or bytes, got a {type(event['payload']).__name__}; use `data`")
     if "attributes" in fields:
         fields["attributes"] = dict(fields["attributes"])
-    for name, value in fields.items():
-        if isinstance(value, datetime):
-            if value.utcoffset() is None:
-                raise invalid(name, f"must have a time zone, got {value}")
-            fields[name] = value.isoformat()
-    return key, to_json("event", fields)
+    return key, fields_json("event", fields)
 
 
 def _event_error(error: EventError) -> PushrailError:

@@ -42,7 +42,7 @@ class PerProcess(Generic[T]):
 def claim(http_client: T) -> T:
     """Reserves an HTTP client for this process, or fails if it may have another process's connections."""
     process = _current_process()
-    if any(_owners.setdefault(holder, process) != process for holder in (http_client, *_pools(http_client))):
+    if any(_owners.setdefault(holder, process) != process for holder in (http_client, *pools(http_client))):
         raise RuntimeError(
             "http_client was used before a fork, so its connections belong to the parent process; "
             "pass a function that creates a new client and transport, such as http_client=lambda: httpx.Client(...)"
@@ -50,11 +50,15 @@ def claim(http_client: T) -> T:
     return http_client
 
 
-def _pools(http_client: object) -> list[object]:
-    # Several clients can share a transport, which holds the connections. httpx has no public accessor for it.
+def pools(http_client: object) -> list[Any]:
+    """Returns the transports, which hold the connections and can be shared. httpx has no public accessor for them."""
     attributes = getattr(http_client, "__dict__", {})
     transports = [attributes.get("_transport"), *attributes.get("_mounts", {}).values()]
     return [pool for pool in transports if isinstance(pool, _POOL_TYPES)]
+
+
+def has_connections(pool: object) -> bool:
+    return bool(getattr(getattr(pool, "_pool", None), "connections", None))
 
 
 def _current_process() -> Process:
@@ -68,8 +72,8 @@ def _after_fork() -> None:
     _fork_count += 1
     _inherited.extend(value for instance in _instances for value in instance._values.values())
     # The application may have opened connections with its own requests.
-    for pool in (pool for value in _inherited for pool in _pools(value)):
-        if getattr(getattr(pool, "_pool", None), "connections", None):
+    for pool in (pool for value in _inherited for pool in pools(value)):
+        if has_connections(pool):
             _owners.setdefault(pool, parent)
 
 

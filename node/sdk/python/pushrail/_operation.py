@@ -1,14 +1,15 @@
 """Turns a method's arguments into an HTTP request."""
 
-import json
 import re
 import uuid
-from collections.abc import Iterator, Mapping
+import warnings
+from collections.abc import Iterator, Mapping, Set
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote, urlencode
 
-from ._errors import PushrailError
+from ._errors import invalid
+from ._values import fields_json, to_id, to_json, to_text
 
 _PLACEHOLDER = re.compile(r"\{(\w+)\}")
 _UNIT_SECONDS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -48,9 +49,12 @@ class Operation:
             segment("tenant", fields["tenant"])
         usable = (path for path in self.paths if fields.keys() >= set(_PLACEHOLDER.findall(path)))
         path = _PLACEHOLDER.sub(lambda it: segment(it[1], fields.pop(it[1], None)), next(usable, self.paths[-1]))
+        if path.endswith(":replay") and "destination" in fields and fields["destination"] in (None, ""):
+            message = "destination is empty, so the replay covers all destinations; omit it if you intend that"
+            warnings.warn(message, stacklevel=4)
         key = None
         if self.has_request_id:
-            key = fields["request_id"] = fields.get("request_id") or str(uuid.uuid4())
+            key = fields["request_id"] = to_id(fields.get("request_id")) or str(uuid.uuid4())
         if self.has_consistency:
             level = fields.pop("consistency", None) or ({"at_least": token} if token else None)
             if isinstance(level, Mapping):
@@ -60,32 +64,21 @@ class Operation:
         body = None
         if self.has_document:
             document = fields.pop("document")
-            body = document.encode() if isinstance(document, str) else to_json("document", document)
+            document = document.encode() if isinstance(document, str) else document
+            body = document if isinstance(document, bytes) else to_json("document", document)
         elif self.method not in ("GET", "DELETE"):
-            body, fields = to_json("request", fields), {}
+            body, fields = fields_json("request", fields), {}
         query = urlencode(list(_query(fields)), quote_via=quote)
         is_repeatable = self.method == "GET" or self.has_request_id or self.has_document
         target = f"{path}?{query}" if query else path
         return Request(self.method, target, body, key, is_repeatable, _seconds(fields.get("wait") or ""))
 
 
-def to_json(field: str, value: object) -> bytes:
-    """Encodes a value as JSON in UTF-8. `field` names the value in the error."""
-    try:
-        return json.dumps(value, separators=(",", ":"), ensure_ascii=False, allow_nan=False).encode()
-    except (TypeError, ValueError, RecursionError) as error:
-        raise invalid(field, f"cannot be converted to JSON: {error}") from error
-
-
-def invalid(field: str, description: str) -> PushrailError:
-    """Creates the error for a field that the client rejects without calling the API."""
-    message = f"{field}: {description}"
-    return PushrailError("FIELD_INVALID", message, violations=[{"field": field, "description": description}])
-
-
 def segment(field: str, value: object) -> str:
     """Encodes an ID for a path. An empty or a dot segment is rejected, because it would address another object."""
-    if not isinstance(value, str) or value in ("", ".", ".."):
+    if not isinstance(value := to_id(value), str):
+        raise invalid(field, f"must be a string, an integer or a UUID, got {value!r}")
+    if value in ("", ".", ".."):
         raise invalid(field, f"must be an ID other than `.` and `..`, got {value!r}")
     return quote(value, safe="")
 
@@ -93,15 +86,15 @@ def segment(field: str, value: object) -> str:
 def _query(fields: Mapping[str, object]) -> Iterator[tuple[str, str]]:
     for name, value in fields.items():
         if isinstance(value, Mapping):
-            yield from ((f"{name}[{key}]", str(item)) for key, item in value.items())
-        elif isinstance(value, list | tuple):
-            yield from ((name, str(item)) for item in value)
+            yield from ((f"{name}[{key}]", to_text(item)) for key, item in value.items())
+        elif isinstance(value, list | tuple | Set):
+            yield from ((name, to_text(item)) for item in value)
         elif isinstance(value, bool):
             yield name, str(value).lower()
         elif value is not None:
-            yield name, str(value)
+            yield name, to_text(value)
 
 
-def _seconds(duration: str) -> float:
-    parts = re.findall(r"(\d+(?:\.\d+)?)(ms|s|m|h|d)", str(duration))
+def _seconds(duration: object) -> float:
+    parts = re.findall(r"(\d+(?:\.\d+)?)(ms|s|m|h|d)", to_text(duration))
     return sum(float(number) * _UNIT_SECONDS[unit] for number, unit in parts)

@@ -6,6 +6,7 @@ from typing import Any, Generic, TypeVar
 
 from ._operation import Operation
 from ._transport import AsyncTransport, Transport
+from ._values import Seconds
 
 Page = TypeVar("Page", bound=Mapping[str, Any])
 Item = TypeVar("Item")
@@ -18,7 +19,7 @@ class Pages(Generic[Page, Item]):
     _transport: Transport
     _operation: Operation
     _arguments: Mapping[str, object]
-    _timeout: float | None
+    _timeout: Seconds | None
     _items: str = ""
 
     def __iter__(self) -> Iterator[Item]:
@@ -43,7 +44,7 @@ class AsyncPages(Generic[Page, Item]):
     _transport: AsyncTransport
     _operation: Operation
     _arguments: Mapping[str, object]
-    _timeout: float | None
+    _timeout: Seconds | None
     _items: str = ""
 
     async def __aiter__(self) -> AsyncIterator[Item]:

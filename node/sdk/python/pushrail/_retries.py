@@ -7,6 +7,7 @@ the attempts to send and the delays to wait for, and a transport carries them ou
 import json
 import os
 import random
+import ssl
 import threading
 import time
 from collections.abc import Generator, Sequence
@@ -19,12 +20,21 @@ import httpx
 from ._errors import Accepted, PushrailError
 from ._fork import PerProcess
 from ._operation import Request
+from ._tls import describe_mistake
+from ._values import Encoder, Seconds, to_seconds
 
 FIRST_DELAY = 0.05
 DELAY_MAX = 2.0
 _TRANSIENT_STATUSES = (408, 502, 503, 504)
 # These failures happen before any part of the request is sent.
 _NOT_SENT = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout)
+
+
+@dataclass(frozen=True)
+class Queue:
+    """A wait of at most `timeout` seconds until a connection is free for the next attempt."""
+
+    timeout: float
 
 
 @dataclass(frozen=True)
@@ -47,15 +57,20 @@ class Response:
 
 
 T = TypeVar("T")
-Outcome: TypeAlias = Response | httpx.RequestError | TimeoutError
-Steps: TypeAlias = Generator[Attempt | float, Outcome | None, T]
+Outcome: TypeAlias = Response | httpx.RequestError | ssl.SSLError | TimeoutError
+Steps: TypeAlias = Generator[Queue | Attempt | float, Outcome | None, T]
 
 
 class Session:
     """The settings and the state that all calls of a client share."""
 
     def __init__(
-        self, servers: str | Sequence[str], api_key: str | None, timeout: float, attempt_timeout: float
+        self,
+        servers: str | Sequence[str],
+        api_key: str | None,
+        timeout: Seconds,
+        attempt_timeout: Seconds,
+        encoder: Encoder | None,
     ) -> None:
         addresses = servers.split(",") if isinstance(servers, str) else servers
         self.servers = [_base_url(address.strip()) for address in addresses if address.strip()]
@@ -65,8 +80,9 @@ class Session:
         if not (key.isascii() and key.isprintable()):
             raise ValueError("api_key must consist of printable ASCII characters")
         self.headers = {"Content-Type": "application/json"} | ({"Authorization": f"Bearer {key}"} if key else {})
-        self.timeout = timeout
-        self.attempt_timeout = attempt_timeout
+        self.timeout = to_seconds(timeout)
+        self.attempt_timeout = to_seconds(attempt_timeout)
+        self.encoder = encoder
         self.current = 0
         self.token = ""
         self._locks = PerProcess(threading.Lock)
@@ -90,39 +106,56 @@ class Session:
 class Call:
     """The attempts of one call, which share a deadline."""
 
-    def __init__(self, session: Session, timeout: float | None) -> None:
+    def __init__(self, session: Session, timeout: Seconds | None) -> None:
         self.session = session
-        self._deadline = time.monotonic() + (session.timeout if timeout is None else timeout)
+        self._deadline = time.monotonic() + (session.timeout if timeout is None else to_seconds(timeout))
         self._delay = FIRST_DELAY
         self.accepted: Accepted = "no"
         """Whether a failed attempt of the last request may have taken effect."""
         self.has_timed_out = False
+        self.tls_mistake = ""
+        """The message of the last TLS mistake."""
+        self._misconfigured: set[int] = set()
+
+    @property
+    def is_misconfigured(self) -> bool:
+        """Whether every node has shown a TLS mistake."""
+        return len(self._misconfigured) == len(self.session.servers)
 
     def send(self, request: Request) -> Steps[dict[str, Any]]:
         """Sends a request until it succeeds, or until a retry would be unsafe, useless or too late."""
         self._deadline += request.wait
         self.accepted = "no"
         error = PushrailError("UNREACHABLE", "the call's time limit passed before the request was sent")
-        while (remaining := self._deadline - time.monotonic()) > 0:
-            node = self.session.current
+        while (remaining := (yield from self._queue(request))) > 0:
+            # Order: choose the node after queueing, because the calls ahead may have found that a node is down.
+            node = self._next_node()
             server = self.session.servers[node]
             connect_timeout = min(remaining, self.session.attempt_timeout)
             # A request that cannot be repeated gets all the remaining time, because no other node can take it over.
             timeout = min(remaining, connect_timeout + request.wait) if request.is_repeatable else remaining
             outcome = yield Attempt(server + request.target, request, timeout, connect_timeout)
             assert outcome is not None
-            result = _read(outcome, server)
+            mistake = _tls_error(outcome, server)
+            result = mistake or _read(outcome, server)
             if not isinstance(result, PushrailError):
                 if request.method != "GET" and isinstance(token := result.get("token"), str):
                     self.session.remember(token)
                 return result
             error = result
+            if mistake or error.reason == "TLS_REQUIRED":
+                self._misconfigured.add(node)
+                self.tls_mistake = error.message
+            elif error.status is None and self.tls_mistake:
+                # A node that is down must not hide why the others failed.
+                error.message += f"; {self.tls_mistake}"
             if error.status is None or error.status == 408 or error.status >= 500:
                 self.session.move_on(node)
             is_safe = request.is_repeatable or error.accepted == "no"
             if request.method != "GET" and error.accepted == "unknown":
                 self.accepted = "unknown"
-            if not (is_safe and _is_transient(error) and (yield from self.back_off(error.retry_after))):
+            can_succeed = _is_transient(error) and not self.is_misconfigured
+            if not (is_safe and can_succeed and (yield from self.back_off(error.retry_after))):
                 break
         else:
             self.has_timed_out = True
@@ -140,11 +173,33 @@ class Call:
         yield delay
         return True
 
+    def _queue(self, request: Request) -> Steps[float]:
+        """Waits for a free connection, and returns the call's remaining time."""
+        # Long polls bypass the queue, because a few of them would block it.
+        if not request.wait and isinstance((yield Queue(self._deadline - time.monotonic())), TimeoutError):
+            return 0
+        return self._deadline - time.monotonic()
+
+    def _next_node(self) -> int:
+        node = self.session.current
+        while node in self._misconfigured:
+            self.session.move_on(node)
+            node = (node + 1) % len(self.session.servers)
+        return node
+
 
 def _is_transient(error: PushrailError) -> bool:
     if error.status == 429:
         return error.retry_after is not None
     return error.status is None or error.status in _TRANSIENT_STATUSES
+
+
+def _tls_error(outcome: Outcome, server: str) -> PushrailError | None:
+    if isinstance(outcome, Response) or not (mistake := describe_mistake(outcome, isinstance(outcome, _NOT_SENT))):
+        return None
+    error = PushrailError("UNREACHABLE", f"TLS with {server} failed: {mistake}")
+    error.__cause__ = outcome
+    return error
 
 
 def _read(outcome: Outcome, server: str) -> dict[str, Any] | PushrailError:

@@ -1,15 +1,21 @@
 """Carries out the steps of a call with httpx, either blocking or with asyncio."""
 
 import asyncio
+import itertools
+import ssl
 import time
 from collections.abc import Callable, Mapping
+from contextlib import AsyncExitStack, ExitStack
 from typing import TypeVar, cast
 
 import httpx
 
-from ._fork import PerProcess, claim
+from ._fork import PerProcess
+from ._loops import LoopState
 from ._operation import Operation
-from ._retries import Attempt, Call, Outcome, Response, Session, Steps
+from ._pool import Clients, ThreadSlots
+from ._retries import Attempt, Call, Outcome, Queue, Response, Session, Steps
+from ._values import Seconds
 
 T = TypeVar("T")
 
@@ -19,37 +25,46 @@ class Transport:
 
     def __init__(self, session: Session, http: httpx.Client | Callable[[], httpx.Client] | None) -> None:
         self.session = session
-        self._clients: PerProcess[httpx.Client]
-        self._clients, self._owns_http = _clients(http, httpx.Client)
+        create: Callable[[], httpx.Client]
+        create, self._owns_http = (_default_factory(httpx.Client), True) if http is None else _factory(http)
+        first = PerProcess(create)
+        self._clients = clients = PerProcess(lambda: Clients(first.get(), create if http is None else None))
+        self._slots = PerProcess(lambda: ThreadSlots(clients.get().requests_max))
 
-    @property
-    def _http(self) -> httpx.Client:
-        return claim(self._clients.get())
-
-    def call(self, operation: Operation, arguments: Mapping[str, object], timeout: float | None) -> object:
+    def call(self, operation: Operation, arguments: Mapping[str, object], timeout: Seconds | None) -> object:
         return self.run(Call(self.session, timeout).send(operation.request(arguments, self.session.token)))
 
     def run(self, steps: Steps[T]) -> T:
-        outcome = None
-        while True:
-            try:
-                step = steps.send(outcome)
-            except StopIteration as end:
-                result: T = end.value
-                return result
-            if isinstance(step, Attempt):
-                outcome = self._attempt(step)
-            else:
-                time.sleep(step)
+        outcome: Outcome | None = None
+        with ExitStack() as held:
+            while True:
+                try:
+                    step = steps.send(outcome)
+                except StopIteration as end:
+                    result: T = end.value
+                    return result
+                outcome = None
+                if isinstance(step, Queue):
+                    try:
+                        held.enter_context(self._slots.get().hold(step.timeout))
+                    except TimeoutError as error:
+                        outcome = error
+                elif isinstance(step, Attempt):
+                    with self._clients.get().borrow() as http:
+                        outcome = self._attempt(http, step)
+                    held.close()
+                else:
+                    time.sleep(step)
 
     def close(self) -> None:
         if self._owns_http:
-            self._http.close()
+            for http in self._clients.get().stop():
+                http.close()
 
-    def _attempt(self, attempt: Attempt) -> Outcome:
+    def _attempt(self, http: httpx.Client, attempt: Attempt) -> Outcome:
         deadline = time.monotonic() + attempt.timeout
         try:
-            response = self._http.send(_build(self._http, self.session, attempt), stream=True)
+            response = http.send(_build(http, self.session, attempt), stream=True)
             try:
                 # The timeouts of httpx apply to each read, so they would not end a response that trickles in.
                 body = bytearray()
@@ -65,54 +80,80 @@ class Transport:
 
 
 class AsyncTransport:
-    """Runs calls in the asyncio event loop."""
+    """Runs calls in the current asyncio event loop."""
 
     def __init__(self, session: Session, http: httpx.AsyncClient | Callable[[], httpx.AsyncClient] | None) -> None:
         self.session = session
-        self._clients: PerProcess[httpx.AsyncClient]
-        self._clients, self._owns_http = _clients(http, httpx.AsyncClient)
+        self._create: Callable[[], httpx.AsyncClient]
+        self._create, self._owns_http = (_default_factory(httpx.AsyncClient), True) if http is None else _factory(http)
+        self._is_default = http is None
+        # The first loop's client is created now, so that a faulty configuration fails in the constructor.
+        self._first_client = PerProcess(self._create)
+        self._loop_counter = PerProcess(lambda: itertools.count())
 
-    @property
-    def _http(self) -> httpx.AsyncClient:
-        return claim(self._clients.get())
-
-    async def call(self, operation: Operation, arguments: Mapping[str, object], timeout: float | None) -> object:
+    async def call(self, operation: Operation, arguments: Mapping[str, object], timeout: Seconds | None) -> object:
         return await self.run(Call(self.session, timeout).send(operation.request(arguments, self.session.token)))
 
     async def run(self, steps: Steps[T]) -> T:
-        outcome = None
-        while True:
-            try:
-                step = steps.send(outcome)
-            except StopIteration as end:
-                result: T = end.value
-                return result
-            if isinstance(step, Attempt):
-                outcome = await self._attempt(step)
-            else:
-                await asyncio.sleep(step)
+        loop = await LoopState.current()
+        clients = self._clients(loop)
+        outcome: Outcome | None = None
+        async with AsyncExitStack() as held:
+            while True:
+                try:
+                    step = steps.send(outcome)
+                except StopIteration as end:
+                    result: T = end.value
+                    return result
+                outcome = None
+                if isinstance(step, Queue):
+                    try:
+                        async with asyncio.timeout(step.timeout):
+                            await held.enter_async_context(loop.slots(clients))
+                    except TimeoutError as error:
+                        outcome = error
+                elif isinstance(step, Attempt):
+                    with clients.borrow() as http:
+                        loop.claim(http)
+                        outcome = await self._attempt(http, step)
+                    # The slot is free during a delay, so that one tenant's quota does not hold up other calls.
+                    await held.aclose()
+                else:
+                    await asyncio.sleep(step)
 
     async def close(self) -> None:
         if self._owns_http:
-            await self._http.aclose()
+            for http in self._clients(await LoopState.current()).stop():
+                await http.aclose()
 
-    async def _attempt(self, attempt: Attempt) -> Outcome:
+    def _clients(self, loop: LoopState) -> Clients[httpx.AsyncClient]:
+        if self not in loop.clients:
+            http = self._first_client.get() if next(self._loop_counter.get()) == 0 else self._create()
+            loop.clients[self] = Clients(http, self._create if self._is_default else None)
+        return loop.clients[self]
+
+    async def _attempt(self, http: httpx.AsyncClient, attempt: Attempt) -> Outcome:
         try:
             async with asyncio.timeout(attempt.timeout):
-                response = await self._http.send(_build(self._http, self.session, attempt))
+                response = await http.send(_build(http, self.session, attempt))
             return Response(response.status_code, response.headers, response.content)
-        except (httpx.RequestError, TimeoutError) as error:
+        # httpx does not wrap a TLS error that occurs after the handshake.
+        except (httpx.RequestError, ssl.SSLError, TimeoutError) as error:
             return error
 
 
-def _clients(source: T | Callable[[], T] | None, default: Callable[[], T]) -> tuple[PerProcess[T], bool]:
-    """Returns each process's HTTP client, and whether the transport creates it and must therefore close it."""
-    if source is None:
-        return PerProcess(default), True
+def _factory(source: T | Callable[[], T]) -> tuple[Callable[[], T], bool]:
+    """Returns a function that provides an HTTP client, and whether it creates one, which must then be closed."""
     # A mock of a client is callable too.
     if callable(source) and (isinstance(source, type) or not hasattr(source, "send")):
-        return PerProcess(source), True
-    return PerProcess(lambda: cast(T, source)), False
+        return source, True
+    return lambda: cast(T, source), False
+
+
+def _default_factory(create: Callable[..., T]) -> Callable[[], T]:
+    # Loading the certificate authorities takes much longer than a call, so the clients share them.
+    context = PerProcess(httpx.create_ssl_context)
+    return lambda: create(verify=context.get())
 
 
 def _build(http: httpx.Client | httpx.AsyncClient, session: Session, attempt: Attempt) -> httpx.Request:

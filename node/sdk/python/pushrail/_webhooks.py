@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 from typing import Protocol
 
 from ._errors import PushrailError
+from ._values import Seconds, to_seconds
 
 
 class Headers(Protocol):
@@ -31,13 +32,14 @@ def verify_webhook(
     body: bytes | str,
     headers: Headers,
     *,
-    tolerance: float = 300,
+    tolerance: Seconds = 300,
     header_prefix: str = "webhook-",
 ) -> VerifiedWebhook:
     """Checks that the raw body was signed with one of the secrets, at most `tolerance` seconds from now.
 
     Otherwise raises a `PushrailError` with the reason `SIGNATURE_INVALID`. A malformed secret raises a `ValueError`.
     """
+    tolerance = to_seconds(tolerance)
     keys = [_key(one) for one in ([secret] if isinstance(secret, str) else secret)]
     found = {name.lower(): value for name, value in headers.items()}
     names = [header_prefix.lower() + name for name in ("id", "timestamp", "signature")]

@@ -8,6 +8,7 @@ from . import types
 from ._operation import Operation
 from ._pages import AsyncPages, Pages
 from ._transport import AsyncTransport, Transport
+from ._values import Seconds
 
 
 class ApiKeys:
@@ -15,7 +16,7 @@ class ApiKeys:
         self._transport = transport
 
     def create(
-        self, *, timeout: float | None = None, **request: Unpack[types.ApiKeysCreateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ApiKeysCreateArguments]
     ) -> types.CreateApiKeyResponse:
         """Creates an API key."""
         return cast(
@@ -23,7 +24,7 @@ class ApiKeys:
         )
 
     def create_portal_link(
-        self, *, timeout: float | None = None, **request: Unpack[types.ApiKeysCreatePortalLinkArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ApiKeysCreatePortalLinkArguments]
     ) -> types.CreatePortalLinkResponse:
         """Creates a portal link, which gives a visitor access to one tenant's pages in the console without an API key."""
         return cast(
@@ -32,7 +33,7 @@ class ApiKeys:
         )
 
     def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.ApiKeysGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ApiKeysGetArguments]
     ) -> types.GetApiKeyResponse:
         """Returns an API key, without its secret."""
         return cast(
@@ -41,7 +42,7 @@ class ApiKeys:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.ApiKeysListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ApiKeysListArguments]
     ) -> Pages[types.ListApiKeysResponse, types.ApiKey]:
         """Lists API keys, without their secrets."""
         return Pages(
@@ -49,7 +50,7 @@ class ApiKeys:
         )
 
     def list_denied(
-        self, *, timeout: float | None = None, **request: Unpack[types.ApiKeysListDeniedArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ApiKeysListDeniedArguments]
     ) -> Pages[types.ListDeniedResponse, types.DeniedRequests]:
         """Lists denied requests, newest first."""
         return Pages(
@@ -61,7 +62,7 @@ class ApiKeys:
         )
 
     def revoke(
-        self, *, timeout: float | None = None, **request: Unpack[types.ApiKeysRevokeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ApiKeysRevokeArguments]
     ) -> types.RevokeApiKeyResponse:
         """Revokes an API key."""
         return cast(
@@ -75,7 +76,7 @@ class Attempts:
         self._transport = transport
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.AttemptsListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.AttemptsListArguments]
     ) -> Pages[types.ListAttemptsResponse, types.Attempt]:
         """Lists a tenant's attempts."""
         return Pages(
@@ -92,7 +93,7 @@ class Changes:
         self._transport = transport
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.ChangesListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ChangesListArguments]
     ) -> Pages[types.ListChangesResponse, types.Change]:
         """Lists entries of the change log."""
         return Pages(
@@ -105,7 +106,7 @@ class Cluster:
         self._transport = transport
 
     def add_member(
-        self, *, timeout: float | None = None, **request: Unpack[types.ClusterAddMemberArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ClusterAddMemberArguments]
     ) -> types.AddMemberResponse:
         """Adds a node to the cluster."""
         return cast(
@@ -113,7 +114,7 @@ class Cluster:
         )
 
     def init(
-        self, *, timeout: float | None = None, **request: Unpack[types.ClusterInitArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ClusterInitArguments]
     ) -> types.InitClusterResponse:
         """Forms a new cluster."""
         return cast(
@@ -121,7 +122,7 @@ class Cluster:
         )
 
     def raise_format(
-        self, *, timeout: float | None = None, **request: Unpack[types.ClusterRaiseFormatArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ClusterRaiseFormatArguments]
     ) -> types.RaiseFormatResponse:
         """Raises the cluster's data format to the newest format that all members support."""
         return cast(
@@ -130,7 +131,7 @@ class Cluster:
         )
 
     def remove_member(
-        self, *, timeout: float | None = None, **request: Unpack[types.ClusterRemoveMemberArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ClusterRemoveMemberArguments]
     ) -> types.RemoveMemberResponse:
         """Permanently removes a member."""
         return cast(
@@ -139,7 +140,7 @@ class Cluster:
         )
 
     def replace_member(
-        self, *, timeout: float | None = None, **request: Unpack[types.ClusterReplaceMemberArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ClusterReplaceMemberArguments]
     ) -> types.ReplaceMemberResponse:
         """Replaces a member with a new node."""
         return cast(
@@ -148,7 +149,7 @@ class Cluster:
         )
 
     def status(
-        self, *, timeout: float | None = None, **request: Unpack[types.ClusterStatusArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ClusterStatusArguments]
     ) -> types.ClusterStatusResponse:
         """Returns the status of the cluster and its members."""
         return cast(
@@ -156,7 +157,7 @@ class Cluster:
         )
 
     def update_member(
-        self, *, timeout: float | None = None, **request: Unpack[types.ClusterUpdateMemberArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ClusterUpdateMemberArguments]
     ) -> types.UpdateMemberResponse:
         """Updates a member's addresses."""
         return cast(
@@ -170,7 +171,7 @@ class DeadLetters:
         self._transport = transport
 
     def cancel_job(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersCancelJobArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersCancelJobArguments]
     ) -> types.CancelDeadLetterJobResponse:
         """Cancels a job."""
         return cast(
@@ -181,7 +182,7 @@ class DeadLetters:
         )
 
     def count(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersCountArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersCountArguments]
     ) -> Iterator[types.CountDeadLettersResponse]:
         """Counts a destination's dead letters by the time at which they failed."""
         return Pages[types.CountDeadLettersResponse, object](
@@ -194,7 +195,7 @@ class DeadLetters:
         ).pages()
 
     def discard(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersDiscardArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersDiscardArguments]
     ) -> types.DiscardDeadLettersResponse:
         """Discards one or more dead letters."""
         return cast(
@@ -205,7 +206,7 @@ class DeadLetters:
         )
 
     def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersGetArguments]
     ) -> types.GetDeadLetterResponse:
         """Returns a dead letter with its history."""
         return cast(
@@ -218,7 +219,7 @@ class DeadLetters:
         )
 
     def get_job(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersGetJobArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersGetJobArguments]
     ) -> types.GetDeadLetterJobResponse:
         """Returns a job and its progress."""
         return cast(
@@ -229,7 +230,7 @@ class DeadLetters:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersListArguments]
     ) -> Pages[types.ListDeadLettersResponse, types.DeadLetter]:
         """Lists the dead letters of a tenant or of one destination."""
         return Pages(
@@ -241,7 +242,7 @@ class DeadLetters:
         )
 
     def list_causes(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersListCausesArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersListCausesArguments]
     ) -> Pages[types.ListDeadLetterCausesResponse, types.DeadLetterCause]:
         """Counts the dead letters of a tenant or of one destination by cause."""
         return Pages(
@@ -255,7 +256,7 @@ class DeadLetters:
         )
 
     def list_jobs(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersListJobsArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersListJobsArguments]
     ) -> Pages[types.ListDeadLetterJobsResponse, types.DeadLetterJob]:
         """Lists a tenant's jobs, newest first."""
         return Pages(
@@ -267,7 +268,7 @@ class DeadLetters:
         )
 
     def pause_job(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersPauseJobArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersPauseJobArguments]
     ) -> types.PauseDeadLetterJobResponse:
         """Pauses a job until it is resumed."""
         return cast(
@@ -278,7 +279,7 @@ class DeadLetters:
         )
 
     def replay(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersReplayArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersReplayArguments]
     ) -> types.ReplayDeadLettersResponse:
         """Replays one or more dead letters."""
         return cast(
@@ -289,7 +290,7 @@ class DeadLetters:
         )
 
     def resume_job(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersResumeJobArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersResumeJobArguments]
     ) -> types.ResumeDeadLetterJobResponse:
         """Resumes a paused job from where it stopped."""
         return cast(
@@ -300,7 +301,7 @@ class DeadLetters:
         )
 
     def start_job(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersStartJobArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersStartJobArguments]
     ) -> types.StartDeadLetterJobResponse:
         """Starts a job that replays or discards a destination's dead letters."""
         return cast(
@@ -318,7 +319,7 @@ class Deliveries:
         self._transport = transport
 
     def backfill(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesBackfillArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesBackfillArguments]
     ) -> types.BackfillDeliveriesResponse:
         """Starts a job that sends a destination the stored events that were never routed to it."""
         return cast(
@@ -331,7 +332,7 @@ class Deliveries:
         )
 
     def count_backfill(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesCountBackfillArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesCountBackfillArguments]
     ) -> Iterator[types.CountBackfillResponse]:
         """Counts the events that a backfill would send and skip."""
         return Pages[types.CountBackfillResponse, object](
@@ -342,7 +343,7 @@ class Deliveries:
         ).pages()
 
     def count_replay(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesCountReplayArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesCountReplayArguments]
     ) -> Iterator[types.CountReplayResponse]:
         """Counts the deliveries that a replay of a time range would send."""
         return Pages[types.CountReplayResponse, object](
@@ -353,7 +354,7 @@ class Deliveries:
         ).pages()
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesListArguments]
     ) -> Pages[types.ListDeliveriesResponse, types.Delivery]:
         """Lists the deliveries of a tenant or of one destination."""
         return Pages(
@@ -365,7 +366,7 @@ class Deliveries:
         )
 
     def recover(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesRecoverArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesRecoverArguments]
     ) -> types.RecoverDeliveriesResponse:
         """Sends everything that a destination missed during an outage."""
         return cast(
@@ -378,7 +379,7 @@ class Deliveries:
         )
 
     def replay(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesReplayArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesReplayArguments]
     ) -> types.ReplayDeliveriesResponse:
         """Starts a job that replays the events of a time range."""
         return cast(
@@ -389,7 +390,7 @@ class Deliveries:
         )
 
     def retry(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesRetryArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesRetryArguments]
     ) -> types.RetryDeliveriesResponse:
         """Retries one or more deliveries immediately."""
         return cast(
@@ -400,7 +401,7 @@ class Deliveries:
         )
 
     def retry_all(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesRetryAllArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesRetryAllArguments]
     ) -> types.RetryAllDeliveriesResponse:
         """Starts a job that immediately retries all of a destination's waiting deliveries."""
         return cast(
@@ -418,7 +419,7 @@ class Destinations:
         self._transport = transport
 
     def create(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsCreateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsCreateArguments]
     ) -> types.CreateDestinationResponse:
         """Creates a destination."""
         return cast(
@@ -429,7 +430,7 @@ class Destinations:
         )
 
     def delete(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsDeleteArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsDeleteArguments]
     ) -> types.DeleteDestinationResponse:
         """Deletes a destination with its routes and its credential."""
         return cast(
@@ -442,7 +443,7 @@ class Destinations:
         )
 
     def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsGetArguments]
     ) -> types.GetDestinationResponse:
         """Returns a destination, without its credential."""
         return cast(
@@ -455,7 +456,7 @@ class Destinations:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsListArguments]
     ) -> Pages[types.ListDestinationsResponse, types.Destination]:
         """Lists the destinations of one tenant or of all tenants."""
         return Pages(
@@ -467,7 +468,7 @@ class Destinations:
         )
 
     def pause(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsPauseArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsPauseArguments]
     ) -> types.PauseDestinationResponse:
         """Pauses a destination."""
         return cast(
@@ -480,7 +481,7 @@ class Destinations:
         )
 
     def preview(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsPreviewArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsPreviewArguments]
     ) -> types.PreviewTransformResponse:
         """Previews a transform."""
         return cast(
@@ -489,7 +490,7 @@ class Destinations:
         )
 
     def resume(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsResumeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsResumeArguments]
     ) -> types.ResumeDestinationResponse:
         """Resumes a paused or disabled destination."""
         return cast(
@@ -502,7 +503,7 @@ class Destinations:
         )
 
     def rotate_credential(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsRotateCredentialArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsRotateCredentialArguments]
     ) -> types.RotateCredentialResponse:
         """Replaces a destination's credential."""
         return cast(
@@ -515,7 +516,7 @@ class Destinations:
         )
 
     def test(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsTestArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsTestArguments]
     ) -> types.TestDestinationResponse:
         """Sends a test event to a destination."""
         return cast(
@@ -526,7 +527,7 @@ class Destinations:
         )
 
     def test_draft(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsTestDraftArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsTestDraftArguments]
     ) -> types.TestDraftResponse:
         """Tests a destination before it is saved."""
         return cast(
@@ -535,7 +536,7 @@ class Destinations:
         )
 
     def update(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsUpdateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsUpdateArguments]
     ) -> types.UpdateDestinationResponse:
         """Updates a destination."""
         return cast(
@@ -553,7 +554,7 @@ class Emails:
         self._transport = transport
 
     def get_contacts(
-        self, *, timeout: float | None = None, **request: Unpack[types.EmailsGetContactsArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EmailsGetContactsArguments]
     ) -> types.GetContactsResponse:
         """Returns a tenant's contacts."""
         return cast(
@@ -564,7 +565,7 @@ class Emails:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.EmailsListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EmailsListArguments]
     ) -> Pages[types.ListEmailsResponse, types.Email]:
         """Lists the emails of the last 7 days, newest first."""
         return Pages(
@@ -572,7 +573,7 @@ class Emails:
         )
 
     def set_contacts(
-        self, *, timeout: float | None = None, **request: Unpack[types.EmailsSetContactsArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EmailsSetContactsArguments]
     ) -> types.SetContactsResponse:
         """Replaces a tenant's contacts."""
         return cast(
@@ -588,7 +589,7 @@ class EventTypes:
         self._transport = transport
 
     def create(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventTypesCreateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventTypesCreateArguments]
     ) -> types.CreateEventTypeResponse:
         """Registers an event type."""
         return cast(
@@ -597,7 +598,7 @@ class EventTypes:
         )
 
     def delete(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventTypesDeleteArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventTypesDeleteArguments]
     ) -> types.DeleteEventTypeResponse:
         """Removes an event type from the catalogue."""
         return cast(
@@ -608,7 +609,7 @@ class EventTypes:
         )
 
     def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventTypesGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventTypesGetArguments]
     ) -> types.GetEventTypeResponse:
         """Returns a registered event type with its schema and example."""
         return cast(
@@ -619,7 +620,7 @@ class EventTypes:
         )
 
     def import_(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventTypesImportArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventTypesImportArguments]
     ) -> types.ImportEventTypesResponse:
         """Registers or replaces the event types that a document describes."""
         return cast(
@@ -628,7 +629,7 @@ class EventTypes:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventTypesListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventTypesListArguments]
     ) -> Pages[types.ListEventTypesResponse, types.EventType]:
         """Lists the registered event types, sorted by name."""
         return Pages(
@@ -640,7 +641,7 @@ class EventTypes:
         )
 
     def update(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventTypesUpdateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventTypesUpdateArguments]
     ) -> types.UpdateEventTypeResponse:
         """Updates a registered event type."""
         return cast(
@@ -656,7 +657,7 @@ class Events:
         self._transport = transport
 
     def explain(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventsExplainArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventsExplainArguments]
     ) -> types.ExplainEventResponse:
         """Returns an event's history."""
         return cast(
@@ -673,7 +674,7 @@ class Events:
         )
 
     def expunge(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventsExpungeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventsExpungeArguments]
     ) -> types.ExpungeEventResponse:
         """Erases an event's payload."""
         return cast(
@@ -682,7 +683,7 @@ class Events:
         )
 
     def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventsGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventsGetArguments]
     ) -> types.GetEventResponse:
         """Returns an event with its payload."""
         return cast(
@@ -695,7 +696,7 @@ class Events:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventsListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventsListArguments]
     ) -> Pages[types.ListEventsResponse, types.Event]:
         """Lists a tenant's events, or waits for new ones."""
         return Pages(
@@ -707,7 +708,7 @@ class Events:
         )
 
     def replay(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventsReplayArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventsReplayArguments]
     ) -> types.ReplayEventResponse:
         """Sends an event again, even if it was delivered."""
         return cast(
@@ -725,7 +726,7 @@ class Issuer:
         self._transport = transport
 
     def disable(
-        self, *, timeout: float | None = None, **request: Unpack[types.IssuerDisableArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.IssuerDisableArguments]
     ) -> types.DisableIssuerResponse:
         """Turns the issuer off and deletes its keys."""
         return cast(
@@ -734,7 +735,7 @@ class Issuer:
         )
 
     def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.IssuerGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.IssuerGetArguments]
     ) -> types.GetIssuerResponse:
         """Returns the issuer's URL and the state of its signing keys."""
         return cast(
@@ -743,7 +744,7 @@ class Issuer:
         )
 
     def get_subject(
-        self, *, timeout: float | None = None, **request: Unpack[types.IssuerGetSubjectArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.IssuerGetSubjectArguments]
     ) -> types.GetSubjectResponse:
         """Returns the issuer's URL and a tenant's subject, which are the two values that the tenant's cloud has to trust."""
         return cast(
@@ -752,7 +753,7 @@ class Issuer:
         )
 
     def rotate_key(
-        self, *, timeout: float | None = None, **request: Unpack[types.IssuerRotateKeyArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.IssuerRotateKeyArguments]
     ) -> types.RotateIssuerKeyResponse:
         """Generates a new signing key."""
         return cast(
@@ -761,7 +762,7 @@ class Issuer:
         )
 
     def set(
-        self, *, timeout: float | None = None, **request: Unpack[types.IssuerSetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.IssuerSetArguments]
     ) -> types.SetIssuerResponse:
         """Sets the issuer's public URL."""
         return cast(
@@ -774,20 +775,22 @@ class Kinds:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
 
-    def get(self, *, timeout: float | None = None, **request: Unpack[types.KindsGetArguments]) -> types.GetKindResponse:
+    def get(
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.KindsGetArguments]
+    ) -> types.GetKindResponse:
         """Returns a destination type with its response rules."""
         return cast(
             types.GetKindResponse, self._transport.call(Operation("GET", ("/v1/kinds/{kind}",)), request, timeout)
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.KindsListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.KindsListArguments]
     ) -> Pages[types.ListKindsResponse, types.Kind]:
         """Lists all destination types."""
         return Pages(self._transport, Operation("GET", ("/v1/kinds",)), request, timeout, "kinds")
 
     def setup(
-        self, *, timeout: float | None = None, **request: Unpack[types.KindsSetupArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.KindsSetupArguments]
     ) -> types.SetupKindResponse:
         """Returns the steps that prepare the receiving system, such as the SQL that creates a table and a database user."""
         return cast(
@@ -801,7 +804,7 @@ class Maintenance:
         self._transport = transport
 
     def finish_backup(
-        self, *, timeout: float | None = None, **request: Unpack[types.MaintenanceFinishBackupArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.MaintenanceFinishBackupArguments]
     ) -> types.FinishBackupResponse:
         """Ends a backup, so that the node can delete its files."""
         return cast(
@@ -810,7 +813,7 @@ class Maintenance:
         )
 
     def get_verification(
-        self, *, timeout: float | None = None, **request: Unpack[types.MaintenanceGetVerificationArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.MaintenanceGetVerificationArguments]
     ) -> types.GetVerificationResponse:
         """Returns the result of the latest comparison of the nodes' states."""
         return cast(
@@ -819,7 +822,7 @@ class Maintenance:
         )
 
     def preview_resume(
-        self, *, timeout: float | None = None, **request: Unpack[types.MaintenancePreviewResumeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.MaintenancePreviewResumeArguments]
     ) -> types.PreviewResumeResponse:
         """Returns what a restored cluster would send if it were resumed."""
         return cast(
@@ -828,7 +831,7 @@ class Maintenance:
         )
 
     def read_backup(
-        self, *, timeout: float | None = None, **request: Unpack[types.MaintenanceReadBackupArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.MaintenanceReadBackupArguments]
     ) -> types.ReadBackupResponse:
         """Reads a chunk of a backup file."""
         return cast(
@@ -837,7 +840,7 @@ class Maintenance:
         )
 
     def resume(
-        self, *, timeout: float | None = None, **request: Unpack[types.MaintenanceResumeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.MaintenanceResumeArguments]
     ) -> types.ResumeClusterResponse:
         """Resumes a restored cluster."""
         return cast(
@@ -846,7 +849,7 @@ class Maintenance:
         )
 
     def start_backup(
-        self, *, timeout: float | None = None, **request: Unpack[types.MaintenanceStartBackupArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.MaintenanceStartBackupArguments]
     ) -> types.StartBackupResponse:
         """Starts a backup."""
         return cast(
@@ -854,7 +857,7 @@ class Maintenance:
         )
 
     def verify(
-        self, *, timeout: float | None = None, **request: Unpack[types.MaintenanceVerifyArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.MaintenanceVerifyArguments]
     ) -> types.VerifyClusterResponse:
         """Starts a comparison of the nodes' states, and abandons any comparison that is in progress."""
         return cast(
@@ -868,7 +871,7 @@ class Nodes:
         self._transport = transport
 
     def drain(
-        self, *, timeout: float | None = None, **request: Unpack[types.NodesDrainArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.NodesDrainArguments]
     ) -> types.DrainNodeResponse:
         """Takes the node out of service."""
         return cast(
@@ -877,7 +880,7 @@ class Nodes:
         )
 
     def resume(
-        self, *, timeout: float | None = None, **request: Unpack[types.NodesResumeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.NodesResumeArguments]
     ) -> types.ResumeNodeResponse:
         """Returns the node to service."""
         return cast(
@@ -891,7 +894,7 @@ class Portal:
         self._transport = transport
 
     def get_settings(
-        self, *, timeout: float | None = None, **request: Unpack[types.PortalGetSettingsArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.PortalGetSettingsArguments]
     ) -> types.GetPortalSettingsResponse:
         """Returns the portal's settings."""
         return cast(
@@ -900,7 +903,7 @@ class Portal:
         )
 
     def update_settings(
-        self, *, timeout: float | None = None, **request: Unpack[types.PortalUpdateSettingsArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.PortalUpdateSettingsArguments]
     ) -> types.UpdatePortalSettingsResponse:
         """Updates the portal's settings."""
         return cast(
@@ -914,7 +917,7 @@ class Routes:
         self._transport = transport
 
     def create(
-        self, *, timeout: float | None = None, **request: Unpack[types.RoutesCreateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.RoutesCreateArguments]
     ) -> types.CreateRouteResponse:
         """Creates a route."""
         return cast(
@@ -925,7 +928,7 @@ class Routes:
         )
 
     def delete(
-        self, *, timeout: float | None = None, **request: Unpack[types.RoutesDeleteArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.RoutesDeleteArguments]
     ) -> types.DeleteRouteResponse:
         """Deletes a route."""
         return cast(
@@ -936,7 +939,7 @@ class Routes:
         )
 
     def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.RoutesGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.RoutesGetArguments]
     ) -> types.GetRouteResponse:
         """Returns a route."""
         return cast(
@@ -947,7 +950,7 @@ class Routes:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.RoutesListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.RoutesListArguments]
     ) -> Pages[types.ListRoutesResponse, types.Route]:
         """Lists a tenant's routes, sorted by ID."""
         return Pages(
@@ -959,7 +962,7 @@ class Routes:
         )
 
     def test(
-        self, *, timeout: float | None = None, **request: Unpack[types.RoutesTestArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.RoutesTestArguments]
     ) -> types.TestRouteResponse:
         """Tests a route."""
         return cast(
@@ -968,7 +971,7 @@ class Routes:
         )
 
     def update(
-        self, *, timeout: float | None = None, **request: Unpack[types.RoutesUpdateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.RoutesUpdateArguments]
     ) -> types.UpdateRouteResponse:
         """Updates a route."""
         return cast(
@@ -984,7 +987,7 @@ class Stats:
         self._transport = transport
 
     def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.StatsGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.StatsGetArguments]
     ) -> types.GetStatsResponse:
         """Returns delivery statistics for a time range within the last 30 days."""
         return cast(
@@ -998,7 +1001,7 @@ class Tenants:
         self._transport = transport
 
     def create(
-        self, *, timeout: float | None = None, **request: Unpack[types.TenantsCreateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.TenantsCreateArguments]
     ) -> types.CreateTenantResponse:
         """Creates a tenant."""
         return cast(
@@ -1007,7 +1010,7 @@ class Tenants:
         )
 
     def delete(
-        self, *, timeout: float | None = None, **request: Unpack[types.TenantsDeleteArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.TenantsDeleteArguments]
     ) -> types.DeleteTenantResponse:
         """Deletes a tenant."""
         return cast(
@@ -1016,7 +1019,7 @@ class Tenants:
         )
 
     def expunge(
-        self, *, timeout: float | None = None, **request: Unpack[types.TenantsExpungeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.TenantsExpungeArguments]
     ) -> types.ExpungeTenantResponse:
         """Starts erasing the payloads of all events that a tenant has published so far, including the events of deleted tenants that had the same ID."""
         return cast(
@@ -1027,7 +1030,7 @@ class Tenants:
         )
 
     def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.TenantsGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.TenantsGetArguments]
     ) -> types.GetTenantResponse:
         """Returns a tenant."""
         return cast(
@@ -1036,7 +1039,7 @@ class Tenants:
         )
 
     def get_expunge(
-        self, *, timeout: float | None = None, **request: Unpack[types.TenantsGetExpungeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.TenantsGetExpungeArguments]
     ) -> types.GetExpungeResponse:
         """Returns the progress of a tenant's latest erasure."""
         return cast(
@@ -1047,7 +1050,7 @@ class Tenants:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.TenantsListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.TenantsListArguments]
     ) -> Pages[types.ListTenantsResponse, types.Tenant]:
         """Lists tenants, sorted by ID."""
         return Pages(
@@ -1055,7 +1058,7 @@ class Tenants:
         )
 
     def update(
-        self, *, timeout: float | None = None, **request: Unpack[types.TenantsUpdateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.TenantsUpdateArguments]
     ) -> types.UpdateTenantResponse:
         """Updates a tenant."""
         return cast(
@@ -1092,7 +1095,7 @@ class AsyncApiKeys:
         self._transport = transport
 
     async def create(
-        self, *, timeout: float | None = None, **request: Unpack[types.ApiKeysCreateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ApiKeysCreateArguments]
     ) -> types.CreateApiKeyResponse:
         """Creates an API key."""
         return cast(
@@ -1101,7 +1104,7 @@ class AsyncApiKeys:
         )
 
     async def create_portal_link(
-        self, *, timeout: float | None = None, **request: Unpack[types.ApiKeysCreatePortalLinkArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ApiKeysCreatePortalLinkArguments]
     ) -> types.CreatePortalLinkResponse:
         """Creates a portal link, which gives a visitor access to one tenant's pages in the console without an API key."""
         return cast(
@@ -1110,7 +1113,7 @@ class AsyncApiKeys:
         )
 
     async def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.ApiKeysGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ApiKeysGetArguments]
     ) -> types.GetApiKeyResponse:
         """Returns an API key, without its secret."""
         return cast(
@@ -1121,7 +1124,7 @@ class AsyncApiKeys:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.ApiKeysListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ApiKeysListArguments]
     ) -> AsyncPages[types.ListApiKeysResponse, types.ApiKey]:
         """Lists API keys, without their secrets."""
         return AsyncPages(
@@ -1129,7 +1132,7 @@ class AsyncApiKeys:
         )
 
     def list_denied(
-        self, *, timeout: float | None = None, **request: Unpack[types.ApiKeysListDeniedArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ApiKeysListDeniedArguments]
     ) -> AsyncPages[types.ListDeniedResponse, types.DeniedRequests]:
         """Lists denied requests, newest first."""
         return AsyncPages(
@@ -1141,7 +1144,7 @@ class AsyncApiKeys:
         )
 
     async def revoke(
-        self, *, timeout: float | None = None, **request: Unpack[types.ApiKeysRevokeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ApiKeysRevokeArguments]
     ) -> types.RevokeApiKeyResponse:
         """Revokes an API key."""
         return cast(
@@ -1155,7 +1158,7 @@ class AsyncAttempts:
         self._transport = transport
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.AttemptsListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.AttemptsListArguments]
     ) -> AsyncPages[types.ListAttemptsResponse, types.Attempt]:
         """Lists a tenant's attempts."""
         return AsyncPages(
@@ -1172,7 +1175,7 @@ class AsyncChanges:
         self._transport = transport
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.ChangesListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ChangesListArguments]
     ) -> AsyncPages[types.ListChangesResponse, types.Change]:
         """Lists entries of the change log."""
         return AsyncPages(
@@ -1185,7 +1188,7 @@ class AsyncCluster:
         self._transport = transport
 
     async def add_member(
-        self, *, timeout: float | None = None, **request: Unpack[types.ClusterAddMemberArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ClusterAddMemberArguments]
     ) -> types.AddMemberResponse:
         """Adds a node to the cluster."""
         return cast(
@@ -1194,7 +1197,7 @@ class AsyncCluster:
         )
 
     async def init(
-        self, *, timeout: float | None = None, **request: Unpack[types.ClusterInitArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ClusterInitArguments]
     ) -> types.InitClusterResponse:
         """Forms a new cluster."""
         return cast(
@@ -1203,7 +1206,7 @@ class AsyncCluster:
         )
 
     async def raise_format(
-        self, *, timeout: float | None = None, **request: Unpack[types.ClusterRaiseFormatArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ClusterRaiseFormatArguments]
     ) -> types.RaiseFormatResponse:
         """Raises the cluster's data format to the newest format that all members support."""
         return cast(
@@ -1212,7 +1215,7 @@ class AsyncCluster:
         )
 
     async def remove_member(
-        self, *, timeout: float | None = None, **request: Unpack[types.ClusterRemoveMemberArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ClusterRemoveMemberArguments]
     ) -> types.RemoveMemberResponse:
         """Permanently removes a member."""
         return cast(
@@ -1221,7 +1224,7 @@ class AsyncCluster:
         )
 
     async def replace_member(
-        self, *, timeout: float | None = None, **request: Unpack[types.ClusterReplaceMemberArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ClusterReplaceMemberArguments]
     ) -> types.ReplaceMemberResponse:
         """Replaces a member with a new node."""
         return cast(
@@ -1230,7 +1233,7 @@ class AsyncCluster:
         )
 
     async def status(
-        self, *, timeout: float | None = None, **request: Unpack[types.ClusterStatusArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ClusterStatusArguments]
     ) -> types.ClusterStatusResponse:
         """Returns the status of the cluster and its members."""
         return cast(
@@ -1239,7 +1242,7 @@ class AsyncCluster:
         )
 
     async def update_member(
-        self, *, timeout: float | None = None, **request: Unpack[types.ClusterUpdateMemberArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.ClusterUpdateMemberArguments]
     ) -> types.UpdateMemberResponse:
         """Updates a member's addresses."""
         return cast(
@@ -1253,7 +1256,7 @@ class AsyncDeadLetters:
         self._transport = transport
 
     async def cancel_job(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersCancelJobArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersCancelJobArguments]
     ) -> types.CancelDeadLetterJobResponse:
         """Cancels a job."""
         return cast(
@@ -1264,7 +1267,7 @@ class AsyncDeadLetters:
         )
 
     def count(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersCountArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersCountArguments]
     ) -> AsyncIterator[types.CountDeadLettersResponse]:
         """Counts a destination's dead letters by the time at which they failed."""
         return AsyncPages[types.CountDeadLettersResponse, object](
@@ -1277,7 +1280,7 @@ class AsyncDeadLetters:
         ).pages()
 
     async def discard(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersDiscardArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersDiscardArguments]
     ) -> types.DiscardDeadLettersResponse:
         """Discards one or more dead letters."""
         return cast(
@@ -1288,7 +1291,7 @@ class AsyncDeadLetters:
         )
 
     async def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersGetArguments]
     ) -> types.GetDeadLetterResponse:
         """Returns a dead letter with its history."""
         return cast(
@@ -1301,7 +1304,7 @@ class AsyncDeadLetters:
         )
 
     async def get_job(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersGetJobArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersGetJobArguments]
     ) -> types.GetDeadLetterJobResponse:
         """Returns a job and its progress."""
         return cast(
@@ -1312,7 +1315,7 @@ class AsyncDeadLetters:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersListArguments]
     ) -> AsyncPages[types.ListDeadLettersResponse, types.DeadLetter]:
         """Lists the dead letters of a tenant or of one destination."""
         return AsyncPages(
@@ -1324,7 +1327,7 @@ class AsyncDeadLetters:
         )
 
     def list_causes(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersListCausesArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersListCausesArguments]
     ) -> AsyncPages[types.ListDeadLetterCausesResponse, types.DeadLetterCause]:
         """Counts the dead letters of a tenant or of one destination by cause."""
         return AsyncPages(
@@ -1338,7 +1341,7 @@ class AsyncDeadLetters:
         )
 
     def list_jobs(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersListJobsArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersListJobsArguments]
     ) -> AsyncPages[types.ListDeadLetterJobsResponse, types.DeadLetterJob]:
         """Lists a tenant's jobs, newest first."""
         return AsyncPages(
@@ -1350,7 +1353,7 @@ class AsyncDeadLetters:
         )
 
     async def pause_job(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersPauseJobArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersPauseJobArguments]
     ) -> types.PauseDeadLetterJobResponse:
         """Pauses a job until it is resumed."""
         return cast(
@@ -1361,7 +1364,7 @@ class AsyncDeadLetters:
         )
 
     async def replay(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersReplayArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersReplayArguments]
     ) -> types.ReplayDeadLettersResponse:
         """Replays one or more dead letters."""
         return cast(
@@ -1372,7 +1375,7 @@ class AsyncDeadLetters:
         )
 
     async def resume_job(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersResumeJobArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersResumeJobArguments]
     ) -> types.ResumeDeadLetterJobResponse:
         """Resumes a paused job from where it stopped."""
         return cast(
@@ -1383,7 +1386,7 @@ class AsyncDeadLetters:
         )
 
     async def start_job(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeadLettersStartJobArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeadLettersStartJobArguments]
     ) -> types.StartDeadLetterJobResponse:
         """Starts a job that replays or discards a destination's dead letters."""
         return cast(
@@ -1401,7 +1404,7 @@ class AsyncDeliveries:
         self._transport = transport
 
     async def backfill(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesBackfillArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesBackfillArguments]
     ) -> types.BackfillDeliveriesResponse:
         """Starts a job that sends a destination the stored events that were never routed to it."""
         return cast(
@@ -1414,7 +1417,7 @@ class AsyncDeliveries:
         )
 
     def count_backfill(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesCountBackfillArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesCountBackfillArguments]
     ) -> AsyncIterator[types.CountBackfillResponse]:
         """Counts the events that a backfill would send and skip."""
         return AsyncPages[types.CountBackfillResponse, object](
@@ -1425,7 +1428,7 @@ class AsyncDeliveries:
         ).pages()
 
     def count_replay(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesCountReplayArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesCountReplayArguments]
     ) -> AsyncIterator[types.CountReplayResponse]:
         """Counts the deliveries that a replay of a time range would send."""
         return AsyncPages[types.CountReplayResponse, object](
@@ -1436,7 +1439,7 @@ class AsyncDeliveries:
         ).pages()
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesListArguments]
     ) -> AsyncPages[types.ListDeliveriesResponse, types.Delivery]:
         """Lists the deliveries of a tenant or of one destination."""
         return AsyncPages(
@@ -1448,7 +1451,7 @@ class AsyncDeliveries:
         )
 
     async def recover(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesRecoverArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesRecoverArguments]
     ) -> types.RecoverDeliveriesResponse:
         """Sends everything that a destination missed during an outage."""
         return cast(
@@ -1461,7 +1464,7 @@ class AsyncDeliveries:
         )
 
     async def replay(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesReplayArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesReplayArguments]
     ) -> types.ReplayDeliveriesResponse:
         """Starts a job that replays the events of a time range."""
         return cast(
@@ -1472,7 +1475,7 @@ class AsyncDeliveries:
         )
 
     async def retry(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesRetryArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesRetryArguments]
     ) -> types.RetryDeliveriesResponse:
         """Retries one or more deliveries immediately."""
         return cast(
@@ -1483,7 +1486,7 @@ class AsyncDeliveries:
         )
 
     async def retry_all(
-        self, *, timeout: float | None = None, **request: Unpack[types.DeliveriesRetryAllArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DeliveriesRetryAllArguments]
     ) -> types.RetryAllDeliveriesResponse:
         """Starts a job that immediately retries all of a destination's waiting deliveries."""
         return cast(
@@ -1501,7 +1504,7 @@ class AsyncDestinations:
         self._transport = transport
 
     async def create(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsCreateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsCreateArguments]
     ) -> types.CreateDestinationResponse:
         """Creates a destination."""
         return cast(
@@ -1512,7 +1515,7 @@ class AsyncDestinations:
         )
 
     async def delete(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsDeleteArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsDeleteArguments]
     ) -> types.DeleteDestinationResponse:
         """Deletes a destination with its routes and its credential."""
         return cast(
@@ -1525,7 +1528,7 @@ class AsyncDestinations:
         )
 
     async def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsGetArguments]
     ) -> types.GetDestinationResponse:
         """Returns a destination, without its credential."""
         return cast(
@@ -1538,7 +1541,7 @@ class AsyncDestinations:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsListArguments]
     ) -> AsyncPages[types.ListDestinationsResponse, types.Destination]:
         """Lists the destinations of one tenant or of all tenants."""
         return AsyncPages(
@@ -1550,7 +1553,7 @@ class AsyncDestinations:
         )
 
     async def pause(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsPauseArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsPauseArguments]
     ) -> types.PauseDestinationResponse:
         """Pauses a destination."""
         return cast(
@@ -1563,7 +1566,7 @@ class AsyncDestinations:
         )
 
     async def preview(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsPreviewArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsPreviewArguments]
     ) -> types.PreviewTransformResponse:
         """Previews a transform."""
         return cast(
@@ -1574,7 +1577,7 @@ class AsyncDestinations:
         )
 
     async def resume(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsResumeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsResumeArguments]
     ) -> types.ResumeDestinationResponse:
         """Resumes a paused or disabled destination."""
         return cast(
@@ -1587,7 +1590,7 @@ class AsyncDestinations:
         )
 
     async def rotate_credential(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsRotateCredentialArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsRotateCredentialArguments]
     ) -> types.RotateCredentialResponse:
         """Replaces a destination's credential."""
         return cast(
@@ -1600,7 +1603,7 @@ class AsyncDestinations:
         )
 
     async def test(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsTestArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsTestArguments]
     ) -> types.TestDestinationResponse:
         """Sends a test event to a destination."""
         return cast(
@@ -1611,7 +1614,7 @@ class AsyncDestinations:
         )
 
     async def test_draft(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsTestDraftArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsTestDraftArguments]
     ) -> types.TestDraftResponse:
         """Tests a destination before it is saved."""
         return cast(
@@ -1622,7 +1625,7 @@ class AsyncDestinations:
         )
 
     async def update(
-        self, *, timeout: float | None = None, **request: Unpack[types.DestinationsUpdateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.DestinationsUpdateArguments]
     ) -> types.UpdateDestinationResponse:
         """Updates a destination."""
         return cast(
@@ -1640,7 +1643,7 @@ class AsyncEmails:
         self._transport = transport
 
     async def get_contacts(
-        self, *, timeout: float | None = None, **request: Unpack[types.EmailsGetContactsArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EmailsGetContactsArguments]
     ) -> types.GetContactsResponse:
         """Returns a tenant's contacts."""
         return cast(
@@ -1651,7 +1654,7 @@ class AsyncEmails:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.EmailsListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EmailsListArguments]
     ) -> AsyncPages[types.ListEmailsResponse, types.Email]:
         """Lists the emails of the last 7 days, newest first."""
         return AsyncPages(
@@ -1659,7 +1662,7 @@ class AsyncEmails:
         )
 
     async def set_contacts(
-        self, *, timeout: float | None = None, **request: Unpack[types.EmailsSetContactsArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EmailsSetContactsArguments]
     ) -> types.SetContactsResponse:
         """Replaces a tenant's contacts."""
         return cast(
@@ -1675,7 +1678,7 @@ class AsyncEventTypes:
         self._transport = transport
 
     async def create(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventTypesCreateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventTypesCreateArguments]
     ) -> types.CreateEventTypeResponse:
         """Registers an event type."""
         return cast(
@@ -1684,7 +1687,7 @@ class AsyncEventTypes:
         )
 
     async def delete(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventTypesDeleteArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventTypesDeleteArguments]
     ) -> types.DeleteEventTypeResponse:
         """Removes an event type from the catalogue."""
         return cast(
@@ -1695,7 +1698,7 @@ class AsyncEventTypes:
         )
 
     async def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventTypesGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventTypesGetArguments]
     ) -> types.GetEventTypeResponse:
         """Returns a registered event type with its schema and example."""
         return cast(
@@ -1706,7 +1709,7 @@ class AsyncEventTypes:
         )
 
     async def import_(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventTypesImportArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventTypesImportArguments]
     ) -> types.ImportEventTypesResponse:
         """Registers or replaces the event types that a document describes."""
         return cast(
@@ -1717,7 +1720,7 @@ class AsyncEventTypes:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventTypesListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventTypesListArguments]
     ) -> AsyncPages[types.ListEventTypesResponse, types.EventType]:
         """Lists the registered event types, sorted by name."""
         return AsyncPages(
@@ -1729,7 +1732,7 @@ class AsyncEventTypes:
         )
 
     async def update(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventTypesUpdateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventTypesUpdateArguments]
     ) -> types.UpdateEventTypeResponse:
         """Updates a registered event type."""
         return cast(
@@ -1745,7 +1748,7 @@ class AsyncEvents:
         self._transport = transport
 
     async def explain(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventsExplainArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventsExplainArguments]
     ) -> types.ExplainEventResponse:
         """Returns an event's history."""
         return cast(
@@ -1762,7 +1765,7 @@ class AsyncEvents:
         )
 
     async def expunge(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventsExpungeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventsExpungeArguments]
     ) -> types.ExpungeEventResponse:
         """Erases an event's payload."""
         return cast(
@@ -1773,7 +1776,7 @@ class AsyncEvents:
         )
 
     async def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventsGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventsGetArguments]
     ) -> types.GetEventResponse:
         """Returns an event with its payload."""
         return cast(
@@ -1786,7 +1789,7 @@ class AsyncEvents:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventsListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventsListArguments]
     ) -> AsyncPages[types.ListEventsResponse, types.Event]:
         """Lists a tenant's events, or waits for new ones."""
         return AsyncPages(
@@ -1798,7 +1801,7 @@ class AsyncEvents:
         )
 
     async def replay(
-        self, *, timeout: float | None = None, **request: Unpack[types.EventsReplayArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.EventsReplayArguments]
     ) -> types.ReplayEventResponse:
         """Sends an event again, even if it was delivered."""
         return cast(
@@ -1816,7 +1819,7 @@ class AsyncIssuer:
         self._transport = transport
 
     async def disable(
-        self, *, timeout: float | None = None, **request: Unpack[types.IssuerDisableArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.IssuerDisableArguments]
     ) -> types.DisableIssuerResponse:
         """Turns the issuer off and deletes its keys."""
         return cast(
@@ -1827,7 +1830,7 @@ class AsyncIssuer:
         )
 
     async def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.IssuerGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.IssuerGetArguments]
     ) -> types.GetIssuerResponse:
         """Returns the issuer's URL and the state of its signing keys."""
         return cast(
@@ -1836,7 +1839,7 @@ class AsyncIssuer:
         )
 
     async def get_subject(
-        self, *, timeout: float | None = None, **request: Unpack[types.IssuerGetSubjectArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.IssuerGetSubjectArguments]
     ) -> types.GetSubjectResponse:
         """Returns the issuer's URL and a tenant's subject, which are the two values that the tenant's cloud has to trust."""
         return cast(
@@ -1845,7 +1848,7 @@ class AsyncIssuer:
         )
 
     async def rotate_key(
-        self, *, timeout: float | None = None, **request: Unpack[types.IssuerRotateKeyArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.IssuerRotateKeyArguments]
     ) -> types.RotateIssuerKeyResponse:
         """Generates a new signing key."""
         return cast(
@@ -1856,7 +1859,7 @@ class AsyncIssuer:
         )
 
     async def set(
-        self, *, timeout: float | None = None, **request: Unpack[types.IssuerSetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.IssuerSetArguments]
     ) -> types.SetIssuerResponse:
         """Sets the issuer's public URL."""
         return cast(
@@ -1870,7 +1873,7 @@ class AsyncKinds:
         self._transport = transport
 
     async def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.KindsGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.KindsGetArguments]
     ) -> types.GetKindResponse:
         """Returns a destination type with its response rules."""
         return cast(
@@ -1878,13 +1881,13 @@ class AsyncKinds:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.KindsListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.KindsListArguments]
     ) -> AsyncPages[types.ListKindsResponse, types.Kind]:
         """Lists all destination types."""
         return AsyncPages(self._transport, Operation("GET", ("/v1/kinds",)), request, timeout, "kinds")
 
     async def setup(
-        self, *, timeout: float | None = None, **request: Unpack[types.KindsSetupArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.KindsSetupArguments]
     ) -> types.SetupKindResponse:
         """Returns the steps that prepare the receiving system, such as the SQL that creates a table and a database user."""
         return cast(
@@ -1898,7 +1901,7 @@ class AsyncMaintenance:
         self._transport = transport
 
     async def finish_backup(
-        self, *, timeout: float | None = None, **request: Unpack[types.MaintenanceFinishBackupArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.MaintenanceFinishBackupArguments]
     ) -> types.FinishBackupResponse:
         """Ends a backup, so that the node can delete its files."""
         return cast(
@@ -1907,7 +1910,7 @@ class AsyncMaintenance:
         )
 
     async def get_verification(
-        self, *, timeout: float | None = None, **request: Unpack[types.MaintenanceGetVerificationArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.MaintenanceGetVerificationArguments]
     ) -> types.GetVerificationResponse:
         """Returns the result of the latest comparison of the nodes' states."""
         return cast(
@@ -1916,7 +1919,7 @@ class AsyncMaintenance:
         )
 
     async def preview_resume(
-        self, *, timeout: float | None = None, **request: Unpack[types.MaintenancePreviewResumeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.MaintenancePreviewResumeArguments]
     ) -> types.PreviewResumeResponse:
         """Returns what a restored cluster would send if it were resumed."""
         return cast(
@@ -1925,7 +1928,7 @@ class AsyncMaintenance:
         )
 
     async def read_backup(
-        self, *, timeout: float | None = None, **request: Unpack[types.MaintenanceReadBackupArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.MaintenanceReadBackupArguments]
     ) -> types.ReadBackupResponse:
         """Reads a chunk of a backup file."""
         return cast(
@@ -1934,7 +1937,7 @@ class AsyncMaintenance:
         )
 
     async def resume(
-        self, *, timeout: float | None = None, **request: Unpack[types.MaintenanceResumeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.MaintenanceResumeArguments]
     ) -> types.ResumeClusterResponse:
         """Resumes a restored cluster."""
         return cast(
@@ -1943,7 +1946,7 @@ class AsyncMaintenance:
         )
 
     async def start_backup(
-        self, *, timeout: float | None = None, **request: Unpack[types.MaintenanceStartBackupArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.MaintenanceStartBackupArguments]
     ) -> types.StartBackupResponse:
         """Starts a backup."""
         return cast(
@@ -1951,7 +1954,7 @@ class AsyncMaintenance:
         )
 
     async def verify(
-        self, *, timeout: float | None = None, **request: Unpack[types.MaintenanceVerifyArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.MaintenanceVerifyArguments]
     ) -> types.VerifyClusterResponse:
         """Starts a comparison of the nodes' states, and abandons any comparison that is in progress."""
         return cast(
@@ -1965,7 +1968,7 @@ class AsyncNodes:
         self._transport = transport
 
     async def drain(
-        self, *, timeout: float | None = None, **request: Unpack[types.NodesDrainArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.NodesDrainArguments]
     ) -> types.DrainNodeResponse:
         """Takes the node out of service."""
         return cast(
@@ -1974,7 +1977,7 @@ class AsyncNodes:
         )
 
     async def resume(
-        self, *, timeout: float | None = None, **request: Unpack[types.NodesResumeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.NodesResumeArguments]
     ) -> types.ResumeNodeResponse:
         """Returns the node to service."""
         return cast(
@@ -1988,7 +1991,7 @@ class AsyncPortal:
         self._transport = transport
 
     async def get_settings(
-        self, *, timeout: float | None = None, **request: Unpack[types.PortalGetSettingsArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.PortalGetSettingsArguments]
     ) -> types.GetPortalSettingsResponse:
         """Returns the portal's settings."""
         return cast(
@@ -1999,7 +2002,7 @@ class AsyncPortal:
         )
 
     async def update_settings(
-        self, *, timeout: float | None = None, **request: Unpack[types.PortalUpdateSettingsArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.PortalUpdateSettingsArguments]
     ) -> types.UpdatePortalSettingsResponse:
         """Updates the portal's settings."""
         return cast(
@@ -2015,7 +2018,7 @@ class AsyncRoutes:
         self._transport = transport
 
     async def create(
-        self, *, timeout: float | None = None, **request: Unpack[types.RoutesCreateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.RoutesCreateArguments]
     ) -> types.CreateRouteResponse:
         """Creates a route."""
         return cast(
@@ -2026,7 +2029,7 @@ class AsyncRoutes:
         )
 
     async def delete(
-        self, *, timeout: float | None = None, **request: Unpack[types.RoutesDeleteArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.RoutesDeleteArguments]
     ) -> types.DeleteRouteResponse:
         """Deletes a route."""
         return cast(
@@ -2037,7 +2040,7 @@ class AsyncRoutes:
         )
 
     async def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.RoutesGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.RoutesGetArguments]
     ) -> types.GetRouteResponse:
         """Returns a route."""
         return cast(
@@ -2048,7 +2051,7 @@ class AsyncRoutes:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.RoutesListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.RoutesListArguments]
     ) -> AsyncPages[types.ListRoutesResponse, types.Route]:
         """Lists a tenant's routes, sorted by ID."""
         return AsyncPages(
@@ -2060,7 +2063,7 @@ class AsyncRoutes:
         )
 
     async def test(
-        self, *, timeout: float | None = None, **request: Unpack[types.RoutesTestArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.RoutesTestArguments]
     ) -> types.TestRouteResponse:
         """Tests a route."""
         return cast(
@@ -2069,7 +2072,7 @@ class AsyncRoutes:
         )
 
     async def update(
-        self, *, timeout: float | None = None, **request: Unpack[types.RoutesUpdateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.RoutesUpdateArguments]
     ) -> types.UpdateRouteResponse:
         """Updates a route."""
         return cast(
@@ -2085,7 +2088,7 @@ class AsyncStats:
         self._transport = transport
 
     async def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.StatsGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.StatsGetArguments]
     ) -> types.GetStatsResponse:
         """Returns delivery statistics for a time range within the last 30 days."""
         return cast(
@@ -2099,7 +2102,7 @@ class AsyncTenants:
         self._transport = transport
 
     async def create(
-        self, *, timeout: float | None = None, **request: Unpack[types.TenantsCreateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.TenantsCreateArguments]
     ) -> types.CreateTenantResponse:
         """Creates a tenant."""
         return cast(
@@ -2108,7 +2111,7 @@ class AsyncTenants:
         )
 
     async def delete(
-        self, *, timeout: float | None = None, **request: Unpack[types.TenantsDeleteArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.TenantsDeleteArguments]
     ) -> types.DeleteTenantResponse:
         """Deletes a tenant."""
         return cast(
@@ -2119,7 +2122,7 @@ class AsyncTenants:
         )
 
     async def expunge(
-        self, *, timeout: float | None = None, **request: Unpack[types.TenantsExpungeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.TenantsExpungeArguments]
     ) -> types.ExpungeTenantResponse:
         """Starts erasing the payloads of all events that a tenant has published so far, including the events of deleted tenants that had the same ID."""
         return cast(
@@ -2130,7 +2133,7 @@ class AsyncTenants:
         )
 
     async def get(
-        self, *, timeout: float | None = None, **request: Unpack[types.TenantsGetArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.TenantsGetArguments]
     ) -> types.GetTenantResponse:
         """Returns a tenant."""
         return cast(
@@ -2141,7 +2144,7 @@ class AsyncTenants:
         )
 
     async def get_expunge(
-        self, *, timeout: float | None = None, **request: Unpack[types.TenantsGetExpungeArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.TenantsGetExpungeArguments]
     ) -> types.GetExpungeResponse:
         """Returns the progress of a tenant's latest erasure."""
         return cast(
@@ -2152,7 +2155,7 @@ class AsyncTenants:
         )
 
     def list(
-        self, *, timeout: float | None = None, **request: Unpack[types.TenantsListArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.TenantsListArguments]
     ) -> AsyncPages[types.ListTenantsResponse, types.Tenant]:
         """Lists tenants, sorted by ID."""
         return AsyncPages(
@@ -2160,7 +2163,7 @@ class AsyncTenants:
         )
 
     async def update(
-        self, *, timeout: float | None = None, **request: Unpack[types.TenantsUpdateArguments]
+        self, *, timeout: Seconds | None = None, **request: Unpack[types.TenantsUpdateArguments]
     ) -> types.UpdateTenantResponse:
         """Updates a tenant."""
         return cast(

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from datetime import datetime, timedelta
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
+from uuid import UUID
 
 
 class Actor(TypedDict):
@@ -1016,7 +1018,7 @@ class Exchange(TypedDict):
 ExplicitWaits: TypeAlias = list[str]
 
 
-ExplicitWaitsInput: TypeAlias = list[str]
+ExplicitWaitsInput: TypeAlias = list[str] | list[timedelta]
 
 
 class ExponentialWaits(TypedDict):
@@ -1047,7 +1049,7 @@ class ExponentialWaitsInput(TypedDict):
     Exponential backoff. The first delay is `first`, and each later one is `factor` times as long, up to `cap`.
     """
 
-    cap: NotRequired[str]
+    cap: NotRequired[str | timedelta]
     """
     The longest delay, up to 7 days. Defaults to 6 hours.
     """
@@ -1055,7 +1057,7 @@ class ExponentialWaitsInput(TypedDict):
     """
     The factor by which each delay grows: 1 to 100. Defaults to 4 if 0.
     """
-    first: NotRequired[str]
+    first: NotRequired[str | timedelta]
     """
     The delay before the first retry. Must be greater than zero and at most 7 days. Defaults to 5 seconds.
     """
@@ -1624,7 +1626,7 @@ class NewEventInput(TypedDict):
     """
     The payload's media type, which is passed on unchanged. Up to 256 bytes of printable ASCII, without leading or trailing spaces. Defaults to `application/json`.
     """
-    deliver_at: NotRequired[str]
+    deliver_at: NotRequired[str | datetime]
     """
     The earliest time at which to send the event, up to 30 days in the future. By default, it is sent immediately.
     """
@@ -1632,15 +1634,15 @@ class NewEventInput(TypedDict):
     """
     The event type, such as `order.paid`, up to 256 bytes. It has 1 to 16 segments separated by dots, each made of A-Z, a-z, 0-9, `_` and `-`.
     """
-    expires_at: NotRequired[str]
+    expires_at: NotRequired[str | datetime]
     """
     The time after which no attempt starts. A delivery that has not succeeded by then becomes a dead letter. A replay that starts after this time still sends the event.
     """
-    idempotency_key: NotRequired[str]
+    idempotency_key: NotRequired[str | int | UUID]
     """
     An optional key that makes the request safe to retry, up to 256 bytes. Each tenant has its own keys. They are remembered for 24 hours by default, and the tenant's retention settings can change this period to between 1 hour and 7 days.
     """
-    ordering_key: NotRequired[str]
+    ordering_key: NotRequired[str | int | UUID]
     """
     An optional key that keeps related events in order, up to 128 bytes. Every destination receives events with the same key in the order in which they were accepted, even across retries and node failures. A duplicate can still arrive after later events. If a delivery becomes a dead letter, the next event is sent unless `hold_behind_dead` is true for the destination.
     """
@@ -1648,11 +1650,11 @@ class NewEventInput(TypedDict):
     """
     The payload, which can contain any bytes and can be empty. The size limit is 256 KiB by default, and a node can be configured to accept up to 1 MiB.
     """
-    tenant: NotRequired[str]
+    tenant: NotRequired[str | int | UUID]
     """
     The tenant's ID.
     """
-    time: NotRequired[str]
+    time: NotRequired[str | datetime]
     """
     When the event happened. Defaults to when it is accepted.
     """
@@ -2490,19 +2492,19 @@ class RetentionInput(TypedDict):
     How long a tenant's data is kept. When you create a tenant, unset fields get their defaults.
     """
 
-    attempts: NotRequired[str]
+    attempts: NotRequired[str | timedelta]
     """
     How long an attempt is kept after it starts: 1 to 365 days. Defaults to 90 days.
     """
-    dead_letters: NotRequired[str]
+    dead_letters: NotRequired[str | timedelta]
     """
     How long a dead letter is kept before it expires: 1 to 90 days. Defaults to 14 days.
     """
-    events: NotRequired[str]
+    events: NotRequired[str | timedelta]
     """
     How long an event and its payload are kept after the event is accepted: 1 to 365 days. Defaults to 30 days. An event is kept longer while a scheduled delivery or a dead letter needs it.
     """
-    idempotency_keys: NotRequired[str]
+    idempotency_keys: NotRequired[str | timedelta]
     """
     How long an idempotency key is remembered after its first use: 1 hour to 7 days. Defaults to 24 hours.
     """
@@ -2979,7 +2981,7 @@ class SubscriptionInput(TypedDict):
     """
     The event types to send, such as `order.paid`, `order.*`, or `**` for all events. Required. An entry may contain several patterns separated by commas. The limits of `Route.patterns` apply.
     """
-    route: NotRequired[str]
+    route: NotRequired[str | int | UUID]
     """
     The ID to assign to the route. Generated if empty.
     """
@@ -3549,7 +3551,7 @@ class ApiKeysCreateArguments(TypedDict):
     """
     If true, a `publisher` or `reader` key is valid for all tenants. This requires cluster data format 3. Leaving `tenant` empty is not enough to create such a key. Keys with the role `backend`, `operator`, `admin`, `metrics` or `backup` are never limited to one tenant.
     """
-    api_key: NotRequired[str]
+    api_key: NotRequired[str | int | UUID]
     """
     The ID to assign: 1 to 128 characters from A-Z, a-z, 0-9, `-`, `_` and `.`. Generated if empty.
     """
@@ -3561,11 +3563,11 @@ class ApiKeysCreateArguments(TypedDict):
     """
     The key's role.
     """
-    tenant: NotRequired[str]
+    tenant: NotRequired[str | int | UUID]
     """
     The tenant to limit the key to. Required for the role `tenant`, and for `publisher` and `reader` unless `all_tenants` is true. Not allowed for the other roles.
     """
-    ttl: NotRequired[str]
+    ttl: NotRequired[str | timedelta]
     """
     How long the key is valid. By default, it is valid until it is revoked.
     """
@@ -3600,15 +3602,15 @@ class ApiKeysCreatePortalLinkArguments(TypedDict):
     """
     The theme of the link's sessions. Defaults to the theme in the portal's settings.
     """
-    ttl: NotRequired[str]
+    ttl: NotRequired[str | timedelta]
     """
     How long the link's sessions remain valid, measured from when the link is created. Up to 24 hours. Defaults to 1 hour.
     """
-    tenant: str
+    tenant: str | int | UUID
 
 
 class ApiKeysRevokeArguments(TypedDict):
-    api_key: str
+    api_key: str | int | UUID
 
 
 class ClusterAddMemberArguments(TypedDict):
@@ -3654,11 +3656,11 @@ class ClusterUpdateMemberArguments(TypedDict):
 
 
 class DeadLettersCancelJobArguments(TypedDict):
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that identifies the request in the change log, up to 128 bytes. Generated if empty. The request is safe to retry with or without it.
     """
-    tenant: str
+    tenant: str | int | UUID
     job: str
 
 
@@ -3667,19 +3669,19 @@ class DeadLettersDiscardArguments(TypedDict):
     """
     1 to 256 delivery IDs (`dlv_…`).
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that identifies the request in the change log, up to 128 bytes. Generated if empty. The request is safe to retry with or without it.
     """
-    tenant: str
+    tenant: str | int | UUID
 
 
 class DeadLettersPauseJobArguments(TypedDict):
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that identifies the request in the change log, up to 128 bytes. Generated if empty. The request is safe to retry with or without it.
     """
-    tenant: str
+    tenant: str | int | UUID
     job: str
 
 
@@ -3692,7 +3694,7 @@ class DeadLettersReplayArguments(TypedDict):
     """
     Applies to deliveries that became dead letters because a route's filter failed. By default, a replay sends them without running the filter again. If true, each such delivery is first checked against the destination's current routes and filters. If they exclude the event, the delivery is cancelled. If a filter fails again, the delivery becomes a dead letter again. Requires data format 3.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. For 30 days, a retry with the same ID returns the original response. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -3700,15 +3702,15 @@ class DeadLettersReplayArguments(TypedDict):
     """
     If true, the replay runs the destination's current transform instead of resending the payload that was sent before.
     """
-    tenant: str
+    tenant: str | int | UUID
 
 
 class DeadLettersResumeJobArguments(TypedDict):
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that identifies the request in the change log, up to 128 bytes. Generated if empty. The request is safe to retry with or without it.
     """
-    tenant: str
+    tenant: str | int | UUID
     job: str
 
 
@@ -3729,7 +3731,7 @@ class DeadLettersStartJobArguments(TypedDict):
     """
     Applies to deliveries that became dead letters because a route's filter failed. By default, a replay sends them without running the filter again. If true, each such delivery is first checked against the destination's current routes and filters. If they exclude the event, the delivery is cancelled. If a filter fails again, the delivery becomes a dead letter again. Requires data format 3.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. For 30 days, a retry with the same ID returns the original response. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -3737,8 +3739,8 @@ class DeadLettersStartJobArguments(TypedDict):
     """
     If true, the replay runs the destination's current transform instead of resending the payload that was sent before.
     """
-    tenant: str
-    destination: str
+    tenant: str | int | UUID
+    destination: str | int | UUID
 
 
 class DeliveriesBackfillArguments(TypedDict):
@@ -3746,20 +3748,20 @@ class DeliveriesBackfillArguments(TypedDict):
     """
     The job's maximum rate in events per second, up to 2,500. Defaults to 100.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. For 30 days, a retry with the same ID returns the original job. If empty, an ID is generated and a retry counts as a new request.
     """
-    since: NotRequired[str]
+    since: NotRequired[str | datetime]
     """
     Includes events that were accepted at or after this time. Required.
     """
-    until: NotRequired[str]
+    until: NotRequired[str | datetime]
     """
     Includes events that were accepted before this time. Defaults to now.
     """
-    tenant: str
-    destination: str
+    tenant: str | int | UUID
+    destination: str | int | UUID
 
 
 class DeliveriesRecoverArguments(TypedDict):
@@ -3771,7 +3773,7 @@ class DeliveriesRecoverArguments(TypedDict):
     """
     Applies to deliveries that became dead letters because a route's filter failed. By default, a replay sends them without running the filter again. If true, each such delivery is first checked against the destination's current routes and filters. If they exclude the event, the delivery is cancelled. If a filter fails again, the delivery becomes a dead letter again. Requires data format 3.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. For 30 days, a retry with the same ID returns the original job. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -3783,12 +3785,12 @@ class DeliveriesRecoverArguments(TypedDict):
     """
     If true, the job runs the destination's current transform instead of resending the payload that was sent before.
     """
-    tenant: str
-    destination: str
+    tenant: str | int | UUID
+    destination: str | int | UUID
 
 
 class DeliveriesReplayArguments(TypedDict):
-    destination: NotRequired[str]
+    destination: NotRequired[str | int | UUID]
     """
     The destination's ID. If empty, the job works through all destinations one at a time, and skips those that are paused or disabled when it reaches them.
     """
@@ -3804,7 +3806,7 @@ class DeliveriesReplayArguments(TypedDict):
     """
     Applies to deliveries that became dead letters because a route's filter failed. By default, a replay sends them without running the filter again. If true, each such delivery is first checked against the destination's current routes and filters. If they exclude the event, the delivery is cancelled. If a filter fails again, the delivery becomes a dead letter again. Requires data format 3.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. For 30 days, a retry with the same ID returns the original response. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -3812,15 +3814,15 @@ class DeliveriesReplayArguments(TypedDict):
     """
     If true, the replay runs the destination's current transform instead of resending the payload that was sent before.
     """
-    since: NotRequired[str]
+    since: NotRequired[str | datetime]
     """
     Includes events that were accepted at or after this time. Required.
     """
-    until: NotRequired[str]
+    until: NotRequired[str | datetime]
     """
     Includes events that were accepted before this time. Defaults to now.
     """
-    tenant: str
+    tenant: str | int | UUID
 
 
 class DeliveriesRetryArguments(TypedDict):
@@ -3828,11 +3830,11 @@ class DeliveriesRetryArguments(TypedDict):
     """
     1 to 256 delivery IDs (`dlv_…`).
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. For 30 days, a retry with the same ID returns the original response. If empty, an ID is generated and a retry counts as a new request.
     """
-    tenant: str
+    tenant: str | int | UUID
 
 
 class DeliveriesRetryAllArguments(TypedDict):
@@ -3840,38 +3842,38 @@ class DeliveriesRetryAllArguments(TypedDict):
     """
     The job's maximum rate in events per second, up to 2,500. If 0, the job runs as fast as the destination allows.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. For 30 days, a retry with the same ID returns the original response. If empty, an ID is generated and a retry counts as a new request.
     """
-    tenant: str
-    destination: str
+    tenant: str | int | UUID
+    destination: str | int | UUID
 
 
 class DestinationsDeleteArguments(TypedDict):
-    tenant: str
-    destination: str
+    tenant: str | int | UUID
+    destination: str | int | UUID
     version: NotRequired[int]
     """
     The expected current version, or 0 to accept any version.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if the deleted object's ID has been reused. If empty, an ID is generated and a retry counts as a new request.
     """
 
 
 class DestinationsPauseArguments(TypedDict):
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
     """
-    tenant: str
-    destination: str
+    tenant: str | int | UUID
+    destination: str | int | UUID
 
 
 class DestinationsPreviewArguments(TypedDict):
-    destination: NotRequired[str]
+    destination: NotRequired[str | int | UUID]
     """
     The ID of an existing destination. Its transform is used unless the request overrides it. If empty, the preview assumes a generic webhook.
     """
@@ -3883,16 +3885,16 @@ class DestinationsPreviewArguments(TypedDict):
     """
     The transform to test: a JavaScript expression, or a function named `handler`.
     """
-    tenant: str
+    tenant: str | int | UUID
 
 
 class DestinationsResumeArguments(TypedDict):
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
     """
-    tenant: str
-    destination: str
+    tenant: str | int | UUID
+    destination: str | int | UUID
 
 
 class DestinationsRotateCredentialArguments(TypedDict):
@@ -3900,11 +3902,11 @@ class DestinationsRotateCredentialArguments(TypedDict):
     """
     The new credential, as a JSON object of up to 16 KiB. If you omit a field that Pushrail can generate, such as a signing secret, it gets a new value. Other omitted fields keep their values.
     """
-    overlap: NotRequired[str]
+    overlap: NotRequired[str | timedelta]
     """
     How long the previous credential remains valid, up to 7 days. Defaults to 24 hours. Zero invalidates all previous credentials immediately.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. For at least 24 hours, a retry with the same ID returns the same credential, or none if it has been rotated again since. If empty, an ID is generated and a retry rotates the credential again.
     """
@@ -3912,8 +3914,8 @@ class DestinationsRotateCredentialArguments(TypedDict):
     """
     The expected current version, or 0 to accept any version.
     """
-    tenant: str
-    destination: str
+    tenant: str | int | UUID
+    destination: str | int | UUID
 
 
 class DestinationsTestDraftArguments(TypedDict):
@@ -3921,7 +3923,7 @@ class DestinationsTestDraftArguments(TypedDict):
     """
     The destination's credential, as a JSON object of up to 16 KiB. Its fields depend on the destination type. If you omit a webhook's signing secret, the request is signed with a random secret that is then discarded.
     """
-    destination: NotRequired[str]
+    destination: NotRequired[str | int | UUID]
     """
     The ID that you plan to give the destination. Optional. It is used only in the test event's payload.
     """
@@ -3941,7 +3943,7 @@ class DestinationsTestDraftArguments(TypedDict):
     """
     The destination's settings, as a JSON object of up to 16 KiB. The fields depend on the destination type.
     """
-    tenant: str
+    tenant: str | int | UUID
 
 
 class EmailsSetContactsArguments(TypedDict):
@@ -3949,11 +3951,11 @@ class EmailsSetContactsArguments(TypedDict):
     """
     Up to 5 different addresses such as `ops@example.com`, each of up to 254 ASCII characters and without a display name. An empty list removes all contacts.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
     """
-    tenant: str
+    tenant: str | int | UUID
 
 
 class EventTypesCreateArguments(TypedDict):
@@ -3973,7 +3975,7 @@ class EventTypesCreateArguments(TypedDict):
     """
     An example of the payload, as JSON of up to 256 KiB without whitespace. Optional. Every tenant can read it, so do not use real data.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -3989,7 +3991,7 @@ class EventTypesDeleteArguments(TypedDict):
     """
     The expected current version, or 0 to accept any version.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if the type has been registered again. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -4000,7 +4002,7 @@ class EventTypesImportArguments(TypedDict):
     """
     If true, the response shows what would change, and nothing is saved.
     """
-    document: dict[str, Any] | str
+    document: dict[str, Any] | str | bytes
     """
     A JSON or YAML document of up to 32 MiB. It is either an OpenAPI document with `webhooks` or `x-webhooks`, or a list of event types in the form that `List` returns.
     """
@@ -4019,7 +4021,7 @@ class EventTypesUpdateArguments(TypedDict):
     """
     An example of the payload, as JSON of up to 256 KiB without whitespace. An empty string removes the example.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -4035,12 +4037,12 @@ class EventTypesUpdateArguments(TypedDict):
 
 
 class EventsExpungeArguments(TypedDict):
-    tenant: str
+    tenant: str | int | UUID
     event: str
 
 
 class EventsReplayArguments(TypedDict):
-    destination: NotRequired[str]
+    destination: NotRequired[str | int | UUID]
     """
     The ID of the destination to replay to. The event must have been routed to it originally. If empty, the event is replayed to all its destinations.
     """
@@ -4052,7 +4054,7 @@ class EventsReplayArguments(TypedDict):
     """
     If true, a delivery whose filter failed is checked against the destination's current routes and filters before it is sent. If they exclude the event, the delivery is cancelled. If a filter fails again, it becomes a dead letter. By default, such a delivery is sent without a check. Requires data format 3.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. For 30 days, a retry with the same ID returns the original response. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -4060,27 +4062,27 @@ class EventsReplayArguments(TypedDict):
     """
     If true, the replay runs the destination's current transform instead of resending the payload that was sent before.
     """
-    tenant: str
+    tenant: str | int | UUID
     event: str
 
 
 class IssuerDisableArguments(TypedDict):
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours. If empty, an ID is generated and a retry counts as a new request.
     """
 
 
 class IssuerGetSubjectArguments(TypedDict):
-    tenant: str
+    tenant: str | int | UUID
 
 
 class IssuerRotateKeyArguments(TypedDict):
-    overlap: NotRequired[str]
+    overlap: NotRequired[str | timedelta]
     """
     How long the new key is published before it signs, up to 7 days. Defaults to 24 hours.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -4091,7 +4093,7 @@ class IssuerRotateKeyArguments(TypedDict):
 
 
 class IssuerSetArguments(TypedDict):
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -4213,7 +4215,7 @@ class PortalUpdateSettingsArguments(TypedDict):
     """
     Your product's name, up to 64 characters. An empty string removes the name.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -4232,7 +4234,7 @@ class PortalUpdateSettingsArguments(TypedDict):
 
 
 class RoutesCreateArguments(TypedDict):
-    destination: NotRequired[str]
+    destination: NotRequired[str | int | UUID]
     """
     The ID of the destination that receives matching events. It must belong to the same tenant.
     """
@@ -4252,25 +4254,25 @@ class RoutesCreateArguments(TypedDict):
     """
     The patterns of the event types to match. The limits of `Route.patterns` apply. If you also set `pattern`, it must equal the first entry of this list. More than one pattern requires data format 3.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
     """
-    route: NotRequired[str]
+    route: NotRequired[str | int | UUID]
     """
     The ID to assign: 1 to 128 characters from A-Z, a-z, 0-9, `-`, `_` and `.`. Generated if empty.
     """
-    tenant: str
+    tenant: str | int | UUID
 
 
 class RoutesDeleteArguments(TypedDict):
-    tenant: str
-    route: str
+    tenant: str | int | UUID
+    route: str | int | UUID
     version: NotRequired[int]
     """
     The expected current version, or 0 to accept any version.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if the deleted object's ID has been reused. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -4289,7 +4291,7 @@ class RoutesTestArguments(TypedDict):
     """
     The patterns to test. The limits of `Route.patterns` apply. If you also set `pattern`, it must equal the first entry of this list.
     """
-    route: NotRequired[str]
+    route: NotRequired[str | int | UUID]
     """
     The ID of an existing route. If set, its patterns and filter are used unless the request overrides them.
     """
@@ -4297,11 +4299,11 @@ class RoutesTestArguments(TypedDict):
     """
     The event to test with. Defaults to the newest stored event that matches a pattern.
     """
-    tenant: str
+    tenant: str | int | UUID
 
 
 class RoutesUpdateArguments(TypedDict):
-    destination: NotRequired[str | None]
+    destination: NotRequired[str | int | UUID | None]
     """
     The ID of the destination that receives matching events. It must belong to the same tenant.
     """
@@ -4321,7 +4323,7 @@ class RoutesUpdateArguments(TypedDict):
     """
     The route's new patterns, which replace the current ones. The limits of `Route.patterns` apply, and more than one pattern requires data format 3. If this list is empty or equals the current list, the patterns change only if you set `pattern`. If you change this list and also set `pattern`, then `pattern` must equal the first entry of either the new list or the current list.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -4329,8 +4331,8 @@ class RoutesUpdateArguments(TypedDict):
     """
     The expected current version, as returned by Get, List or the previous change.
     """
-    tenant: str
-    route: str
+    tenant: str | int | UUID
+    route: str | int | UUID
 
 
 class TenantsCreateArguments(TypedDict):
@@ -4346,7 +4348,7 @@ class TenantsCreateArguments(TypedDict):
     """
     If true and a tenant with this ID exists, the call returns that tenant unchanged instead of failing with ALREADY_EXISTS. Requires `tenant`. If several requests run concurrently, exactly one creates the tenant. The call fails with ABORTED, reason TENANT_DELETING, while a tenant with this ID is being deleted.
     """
-    labels: NotRequired[LabelsInput]
+    labels: NotRequired[LabelsInput | dict[str, str]]
     """
     Name-value pairs by which you can filter tenants. Requires data format 3.
     """
@@ -4358,7 +4360,7 @@ class TenantsCreateArguments(TypedDict):
     """
     Up to 8 public keys (`age1…`) for the age encryption format. The payloads of new events are encrypted with these keys, which makes the events private. If the list is empty, new events are not private.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -4366,14 +4368,14 @@ class TenantsCreateArguments(TypedDict):
     """
     How long the tenant's data is kept. Unset fields get their defaults.
     """
-    tenant: NotRequired[str]
+    tenant: NotRequired[str | int | UUID]
     """
     The ID to assign: 1 to 128 characters from A-Z, a-z, 0-9, `-`, `_` and `.`. Generated if empty.
     """
 
 
 class TenantsDeleteArguments(TypedDict):
-    tenant: str
+    tenant: str | int | UUID
     version: NotRequired[int]
     """
     The expected current version, or 0 to accept any version.
@@ -4386,18 +4388,18 @@ class TenantsDeleteArguments(TypedDict):
     """
     If true, the deletion also erases the tenant's stored payloads, as `Tenants.Expunge` does. Requires `cascade`.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if the deleted object's ID has been reused. If empty, an ID is generated and a retry counts as a new request.
     """
 
 
 class TenantsExpungeArguments(TypedDict):
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect until another erasure of the tenant starts. If empty, an ID is generated and a retry counts as a new request.
     """
-    tenant: str
+    tenant: str | int | UUID
 
 
 class TenantsUpdateArguments(TypedDict):
@@ -4409,7 +4411,7 @@ class TenantsUpdateArguments(TypedDict):
     """
     The customer's human-readable name, up to 256 bytes. An empty string removes it. Requires data format 3.
     """
-    labels: NotRequired[LabelsInput | None]
+    labels: NotRequired[LabelsInput | dict[str, str] | None]
     """
     The new labels, which replace all existing ones. Requires data format 3.
     """
@@ -4425,7 +4427,7 @@ class TenantsUpdateArguments(TypedDict):
     """
     If true, the list of `recipients` is cleared, so new events are no longer private. Existing private events remain encrypted.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -4441,7 +4443,7 @@ class TenantsUpdateArguments(TypedDict):
     """
     The expected current version, as returned by Get, List or the previous change.
     """
-    tenant: str
+    tenant: str | int | UUID
 
 
 class AddMemberRequest(TypedDict):
@@ -4740,7 +4742,7 @@ class CreatePortalLinkRequest(TypedDict):
     """
     The theme of the link's sessions. Defaults to the theme in the portal's settings.
     """
-    ttl: NotRequired[str]
+    ttl: NotRequired[str | timedelta]
     """
     How long the link's sessions remain valid, measured from when the link is created. Up to 24 hours. Defaults to 1 hour.
     """
@@ -6022,12 +6024,12 @@ class RetryPolicyInput(TypedDict):
     The delays between the retries of a delivery, and when to stop retrying.
     """
 
-    floor: NotRequired[str]
+    floor: NotRequired[str | timedelta]
     """
     The minimum delay after a failure that indicates overload, such as a timeout or HTTP 429, 502 to 504 or 520 to 529. It does not apply if the receiver requests a specific delay. Up to 7 days. Defaults to 60 seconds.
     """
     waits: NotRequired[RetryPolicyWithExponential | RetryPolicyWithExplicit | None]
-    window: NotRequired[str]
+    window: NotRequired[str | timedelta]
     """
     How long a delivery can be retried, measured from when its first attempt is due. Must be greater than zero and at most 7 days. Defaults to 24 hours. No retry is scheduled after this window ends. Time during which the destination is paused or disabled does not count. If the receiver requests a delay that ends after the window, one last attempt is made shortly before the window ends.
     """
@@ -6275,12 +6277,12 @@ Verdict: TypeAlias = VerdictWithRetry | VerdictWithBury | Literal["settle"] | No
 
 
 class ApiKeysGetArguments(TypedDict):
-    api_key: str
+    api_key: str | int | UUID
     consistency: NotRequired[ConsistencyInput]
 
 
 class ApiKeysListArguments(TypedDict):
-    tenant: NotRequired[str]
+    tenant: NotRequired[str | int | UUID]
     """
     If set, returns only keys that are limited to this tenant.
     """
@@ -6308,20 +6310,20 @@ class ApiKeysListDeniedArguments(TypedDict):
 
 
 class AttemptsListArguments(TypedDict):
-    tenant: str
+    tenant: str | int | UUID
     event: NotRequired[str]
     """
     Filters by event ID (`evt_…`). If the event is past its retention period, all of the tenant's attempts are scanned, so narrow the time range if you can.
     """
-    destination: NotRequired[str]
+    destination: NotRequired[str | int | UUID]
     """
     Filters by destination ID. If no destination has this ID now, the filter selects the last deleted destination that had it.
     """
-    since: NotRequired[str]
+    since: NotRequired[str | datetime]
     """
     Returns only attempts that started at or after this time. If `by_record` is true, the filter uses the time when the attempt was recorded instead.
     """
-    until: NotRequired[str]
+    until: NotRequired[str | datetime]
     """
     Returns only attempts that started before this time. If `by_record` is true, the filter uses the time when the attempt was recorded instead.
     """
@@ -6357,7 +6359,7 @@ class AttemptsListArguments(TypedDict):
     """
     If true, returns attempts in the order in which they were recorded, oldest first. In this order, you get each attempt exactly once, even if you request the pages from different nodes. A list that is sorted by start time can miss a slow attempt: attempts are recorded when they end, so it can be added to a page that you have already read.
     """
-    wait: NotRequired[str]
+    wait: NotRequired[str | timedelta]
     """
     How long to wait for a new attempt if there is none to return, up to 30 seconds. By default, the call returns immediately. Requires `by_record` and data format 2, and cannot be combined with `until`. If `wait` is set, every response has a `next_page_token`. You can pass it to any node to continue without gaps or duplicates. If you set neither `since` nor `page_token`, the list contains only attempts that are recorded from now on. The call fails with UNAVAILABLE if the node falls behind the cluster while it waits.
     """
@@ -6369,15 +6371,15 @@ class AttemptsListArguments(TypedDict):
 
 
 class ChangesListArguments(TypedDict):
-    tenant: NotRequired[str]
+    tenant: NotRequired[str | int | UUID]
     """
     Filters by tenant ID. If your API key is valid for all tenants, the list includes the changes of deleted tenants that had this ID. If this field is empty, the list covers all tenants. For operators, it then also includes changes to the cluster and its API keys.
     """
-    destination: NotRequired[str]
+    destination: NotRequired[str | int | UUID]
     """
     Filters by destination ID.
     """
-    route: NotRequired[str]
+    route: NotRequired[str | int | UUID]
     """
     Filters by route ID. Cannot be combined with `destination`.
     """
@@ -6385,11 +6387,11 @@ class ChangesListArguments(TypedDict):
     """
     Filters by the name of the actor who made the change. The name must match exactly.
     """
-    since: NotRequired[str]
+    since: NotRequired[str | datetime]
     """
     Returns only changes that were made at or after this time.
     """
-    until: NotRequired[str]
+    until: NotRequired[str | datetime]
     """
     Returns only changes that were made before this time.
     """
@@ -6413,8 +6415,8 @@ class ChangesListArguments(TypedDict):
 
 
 class DeadLettersCountArguments(TypedDict):
-    tenant: str
-    destination: str
+    tenant: str | int | UUID
+    destination: str | int | UUID
     cause: NotRequired[Cause]
     """
     Filters by the cause of the last attempt's failure.
@@ -6431,20 +6433,20 @@ class DeadLettersCountArguments(TypedDict):
 
 
 class DeadLettersGetArguments(TypedDict):
-    tenant: str
+    tenant: str | int | UUID
     delivery: str
     consistency: NotRequired[ConsistencyInput]
 
 
 class DeadLettersGetJobArguments(TypedDict):
-    tenant: str
+    tenant: str | int | UUID
     job: str
     consistency: NotRequired[ConsistencyInput]
 
 
 class DeadLettersListArguments(TypedDict):
-    tenant: str
-    destination: NotRequired[str]
+    tenant: str | int | UUID
+    destination: NotRequired[str | int | UUID]
     """
     Filters by destination ID. If empty, all destinations are listed, one after another.
     """
@@ -6460,11 +6462,11 @@ class DeadLettersListArguments(TypedDict):
     """
     Filters by event type.
     """
-    since: NotRequired[str]
+    since: NotRequired[str | datetime]
     """
     Returns only deliveries that became dead letters at or after this time.
     """
-    until: NotRequired[str]
+    until: NotRequired[str | datetime]
     """
     Returns only deliveries that became dead letters before this time.
     """
@@ -6484,8 +6486,8 @@ class DeadLettersListArguments(TypedDict):
 
 
 class DeadLettersListCausesArguments(TypedDict):
-    tenant: str
-    destination: str
+    tenant: str | int | UUID
+    destination: str | int | UUID
     page_size: NotRequired[int]
     """
     The maximum number of causes to return, up to 1,000. Defaults to 50.
@@ -6498,18 +6500,18 @@ class DeadLettersListCausesArguments(TypedDict):
 
 
 class DeadLettersListJobsArguments(TypedDict):
-    tenant: str
+    tenant: str | int | UUID
     consistency: NotRequired[ConsistencyInput]
 
 
 class DeliveriesCountBackfillArguments(TypedDict):
-    tenant: str
-    destination: str
-    since: NotRequired[str]
+    tenant: str | int | UUID
+    destination: str | int | UUID
+    since: NotRequired[str | datetime]
     """
     Includes events that were accepted at or after this time. Required.
     """
-    until: NotRequired[str]
+    until: NotRequired[str | datetime]
     """
     Includes events that were accepted before this time. Defaults to now.
     """
@@ -6521,16 +6523,16 @@ class DeliveriesCountBackfillArguments(TypedDict):
 
 
 class DeliveriesCountReplayArguments(TypedDict):
-    tenant: str
-    destination: NotRequired[str]
+    tenant: str | int | UUID
+    destination: NotRequired[str | int | UUID]
     """
     The destination's ID. If empty, all destinations that are not paused or disabled are included.
     """
-    since: NotRequired[str]
+    since: NotRequired[str | datetime]
     """
     Includes events that were accepted at or after this time. Required.
     """
-    until: NotRequired[str]
+    until: NotRequired[str | datetime]
     """
     Includes events that were accepted before this time. Defaults to now.
     """
@@ -6558,8 +6560,8 @@ class DeliveriesCountReplayArguments(TypedDict):
 
 
 class DeliveriesListArguments(TypedDict):
-    tenant: str
-    destination: NotRequired[str]
+    tenant: str | int | UUID
+    destination: NotRequired[str | int | UUID]
     """
     Filters by destination ID. If no destination has this ID now, the filter selects the last deleted destination that had it.
     """
@@ -6571,11 +6573,11 @@ class DeliveriesListArguments(TypedDict):
     """
     Filters by event type.
     """
-    since: NotRequired[str]
+    since: NotRequired[str | datetime]
     """
     Returns only deliveries of events that were accepted at or after this time.
     """
-    until: NotRequired[str]
+    until: NotRequired[str | datetime]
     """
     Returns only deliveries of events that were accepted before this time.
     """
@@ -6607,11 +6609,11 @@ class DestinationsCreateArguments(TypedDict):
     """
     A description for your own use, up to 1,024 bytes.
     """
-    destination: NotRequired[str]
+    destination: NotRequired[str | int | UUID]
     """
     The ID to assign: 1 to 128 characters from A-Z, a-z, 0-9, `-`, `_` and `.`. Generated if empty.
     """
-    disable_after: NotRequired[str]
+    disable_after: NotRequired[str | timedelta]
     """
     The destination is disabled automatically once all its attempts have failed for this long: 1 hour to 30 days. Zero means that it is never disabled for this reason. Defaults to 5 days.
     """
@@ -6623,7 +6625,7 @@ class DestinationsCreateArguments(TypedDict):
     """
     The destination type, such as `webhook`. `Kinds.List` returns all types.
     """
-    labels: NotRequired[LabelsInput]
+    labels: NotRequired[LabelsInput | dict[str, str]]
     """
     Name-value pairs by which you can filter destinations.
     """
@@ -6631,7 +6633,7 @@ class DestinationsCreateArguments(TypedDict):
     """
     The maximum average number of events per second, up to 1,000,000. If 0, only the destination type's own limit applies, if it has one.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -6651,17 +6653,17 @@ class DestinationsCreateArguments(TypedDict):
     """
     JavaScript that changes what is sent for each event: an expression, or a function named `handler`. Up to 32 KiB. Empty means no transform.
     """
-    tenant: str
+    tenant: str | int | UUID
 
 
 class DestinationsGetArguments(TypedDict):
-    tenant: str
-    destination: str
+    tenant: str | int | UUID
+    destination: str | int | UUID
     consistency: NotRequired[ConsistencyInput]
 
 
 class DestinationsListArguments(TypedDict):
-    tenant: NotRequired[str]
+    tenant: NotRequired[str | int | UUID]
     kind: NotRequired[str]
     """
     Filters by destination type.
@@ -6698,8 +6700,8 @@ class DestinationsTestArguments(TypedDict):
     """
     If true, the payload is the example that is registered for `event_type` in the catalogue of event types. The call fails if that type has no example. By default, the payload is a small object that identifies the test.
     """
-    tenant: str
-    destination: str
+    tenant: str | int | UUID
+    destination: str | int | UUID
 
 
 class DestinationsUpdateArguments(TypedDict):
@@ -6711,7 +6713,7 @@ class DestinationsUpdateArguments(TypedDict):
     """
     A description for your own use, up to 1,024 bytes.
     """
-    disable_after: NotRequired[str | None]
+    disable_after: NotRequired[str | timedelta | None]
     """
     The destination is disabled automatically once all its attempts have failed for this long: 1 hour to 30 days. Zero means that it is never disabled for this reason.
     """
@@ -6719,7 +6721,7 @@ class DestinationsUpdateArguments(TypedDict):
     """
     Whether a dead letter blocks later events with the same ordering key.
     """
-    labels: NotRequired[LabelsInput | None]
+    labels: NotRequired[LabelsInput | dict[str, str] | None]
     """
     The new labels, which replace all existing ones.
     """
@@ -6727,7 +6729,7 @@ class DestinationsUpdateArguments(TypedDict):
     """
     The maximum average number of events per second, up to 1,000,000. If 0, only the destination type's own limit applies, if it has one.
     """
-    request_id: NotRequired[str]
+    request_id: NotRequired[str | int | UUID]
     """
     An ID that makes the request safe to retry, up to 128 bytes. A retry with the same ID has no further effect for at least 24 hours, even if other changes were made in between. If empty, an ID is generated and a retry counts as a new request.
     """
@@ -6751,17 +6753,17 @@ class DestinationsUpdateArguments(TypedDict):
     """
     The expected current version, as returned by Get, List or the previous change.
     """
-    tenant: str
-    destination: str
+    tenant: str | int | UUID
+    destination: str | int | UUID
 
 
 class EmailsGetContactsArguments(TypedDict):
-    tenant: str
+    tenant: str | int | UUID
     consistency: NotRequired[ConsistencyInput]
 
 
 class EmailsListArguments(TypedDict):
-    tenant: NotRequired[str]
+    tenant: NotRequired[str | int | UUID]
     """
     Returns only this tenant's emails. Defaults to all tenants.
     """
@@ -6786,7 +6788,7 @@ class EventTypesGetArguments(TypedDict):
 
 
 class EventTypesListArguments(TypedDict):
-    tenant: NotRequired[str]
+    tenant: NotRequired[str | int | UUID]
     brief: NotRequired[bool]
     """
     If true, schemas and examples are omitted, which makes the call much cheaper.
@@ -6803,19 +6805,19 @@ class EventTypesListArguments(TypedDict):
 
 
 class EventsExplainArguments(TypedDict):
-    tenant: NotRequired[str]
+    tenant: NotRequired[str | int | UUID]
     event: str
     consistency: NotRequired[ConsistencyInput]
 
 
 class EventsGetArguments(TypedDict):
-    tenant: NotRequired[str]
+    tenant: NotRequired[str | int | UUID]
     event: str
     consistency: NotRequired[ConsistencyInput]
 
 
 class EventsListArguments(TypedDict):
-    tenant: str
+    tenant: str | int | UUID
     event_types: NotRequired[list[str]]
     """
     Returns only events whose type matches one of these patterns, such as `order.*`. Up to 32 patterns, with the same syntax as in routes. If empty, any type matches.
@@ -6828,11 +6830,11 @@ class EventsListArguments(TypedDict):
     """
     If true, the events include their payloads.
     """
-    since: NotRequired[str]
+    since: NotRequired[str | datetime]
     """
     Returns only events that were accepted at or after this time.
     """
-    until: NotRequired[str]
+    until: NotRequired[str | datetime]
     """
     Returns only events that were accepted before this time.
     """
@@ -6840,7 +6842,7 @@ class EventsListArguments(TypedDict):
     """
     The sort order. Defaults to newest first.
     """
-    wait: NotRequired[str]
+    wait: NotRequired[str | timedelta]
     """
     How long to wait for a new event if there is none to return, up to 30 seconds. By default, the call returns immediately. Requires `order` to be oldest first, and cannot be combined with `until`. If `wait` is set, every response has a `next_page_token`. You can pass it to any node to continue without gaps or duplicates. The call fails with UNAVAILABLE if the node falls behind the cluster while it waits.
     """
@@ -6857,7 +6859,7 @@ class EventsListArguments(TypedDict):
     """
     Returns only events that have all of these attributes.
     """
-    idempotency_key: NotRequired[str]
+    idempotency_key: NotRequired[str | int | UUID]
     """
     Filters by idempotency key.
     """
@@ -6888,14 +6890,14 @@ class PortalGetSettingsArguments(TypedDict):
 
 
 class RoutesGetArguments(TypedDict):
-    tenant: str
-    route: str
+    tenant: str | int | UUID
+    route: str | int | UUID
     consistency: NotRequired[ConsistencyInput]
 
 
 class RoutesListArguments(TypedDict):
-    tenant: str
-    destination: NotRequired[str]
+    tenant: str | int | UUID
+    destination: NotRequired[str | int | UUID]
     """
     Returns only the routes to this destination. If empty, all routes are returned.
     """
@@ -6911,11 +6913,11 @@ class RoutesListArguments(TypedDict):
 
 
 class StatsGetArguments(TypedDict):
-    tenant: NotRequired[str]
+    tenant: NotRequired[str | int | UUID]
     """
     Filters by tenant ID. If empty, all tenants are included.
     """
-    destination: NotRequired[str]
+    destination: NotRequired[str | int | UUID]
     """
     Filters by destination ID. Requires `tenant`.
     """
@@ -6923,11 +6925,11 @@ class StatsGetArguments(TypedDict):
     """
     Filters by destination type.
     """
-    since: NotRequired[str]
+    since: NotRequired[str | datetime]
     """
     The start of the time range, which is rounded down to the minute. Defaults to one hour before `until`.
     """
-    until: NotRequired[str]
+    until: NotRequired[str | datetime]
     """
     The end of the time range. Defaults to now.
     """
@@ -6935,7 +6937,7 @@ class StatsGetArguments(TypedDict):
     """
     How to group the rows.
     """
-    every: NotRequired[str]
+    every: NotRequired[str | timedelta]
     """
     The interval that each row covers, in whole minutes. By default, a row covers the whole time range.
     """
@@ -6943,12 +6945,12 @@ class StatsGetArguments(TypedDict):
 
 
 class TenantsGetArguments(TypedDict):
-    tenant: str
+    tenant: str | int | UUID
     consistency: NotRequired[ConsistencyInput]
 
 
 class TenantsGetExpungeArguments(TypedDict):
-    tenant: str
+    tenant: str | int | UUID
     consistency: NotRequired[ConsistencyInput]
 
 

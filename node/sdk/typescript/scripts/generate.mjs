@@ -4,6 +4,10 @@ import { readFile, writeFile } from "node:fs/promises";
 import openapiTS, { astToString } from "openapi-typescript";
 
 const HEADER = "// Generated from the OpenAPI document by scripts/generate.mjs. Do not edit.\n\n";
+/** The operations that fail without `version`. The document does not mark it, because `If-Match` can replace it. */
+const VERSIONED = ["Destinations_Update", "EventTypes_Update", "Routes_Update", "Tenants_Update"];
+/** The fields in which a response returns an object. They are never null, unless their description has "Unset". */
+const RETURNED = /^(api_key|contacts|dead_letter|destination|event|event_type|issuer|job|kind|route|settings|tenant)$/;
 
 const source = process.argv[2];
 if (!source) throw new Error("usage: npm run generate -- FILE_OR_URL");
@@ -39,7 +43,7 @@ function method(name, endpoints) {
     requestId: fields.includes("request_id") || undefined,
     consistency: fields.includes("consistency.at_least") || undefined,
   });
-  const extra = body === "document" ? " & { document: object }" : "";
+  const extra = body === "document" ? " & { document: object | string }" : "";
   const request = endpoints.map((one) => `Input<"${one.operationId}">${extra}`).join(" | ");
   const isOptional = body !== "document" && endpoints.some((one) => !one.path.includes("{"));
   const output = `Output<"${first.operationId}">`;
@@ -54,11 +58,14 @@ function method(name, endpoints) {
       [result, call] = [`List<${output}, ${output}["${items}"][number]>`, `list(${pages}, (page) => page.${items})`];
     }
   }
+  const signature = VERSIONED.includes(first.operationId)
+    ? `<Given extends keyof ${request}>(request: Versioned<${request}, Given>`
+    : `(request: ${request}${isOptional ? " = {}" : ""}`;
   const comment = [first.summary, first.description].filter(Boolean).join("\n\n").replaceAll("*/", "*\\/");
   return `      /**
 ${comment.replace(/^/gm, "       * ").replace(/ +$/gm, "")}
        */
-      ${lowerFirst(name)}: (request: ${request}${isOptional ? " = {}" : ""}, options?: CallOptions): ${result} =>
+      ${lowerFirst(name)}: ${signature}, options?: CallOptions): ${result} =>
         ${call},
 `;
 }
@@ -89,7 +96,7 @@ ${methods.join("")}    };
 });
 const code = `import { type List, list, pages } from "../pages.js";
 import type { CallOptions, Transport } from "../transport.js";
-import type { Input, Output } from "../types.js";
+import type { Input, Output, Versioned } from "../types.js";
 
 /** The services of the API. */
 export class Services {
@@ -100,6 +107,19 @@ export class Services {
   }
 ${getters.join("")}}
 `;
+
+for (const [name, schema] of Object.entries(api.components.schemas)) {
+  for (const [field, property] of Object.entries(schema.properties ?? {})) {
+    const { description, anyOf: forms = [{ $ref: property.$ref }] } = property;
+    if (forms[0].$ref?.endsWith("/LabelsInput")) {
+      // A node also accepts the labels without the enclosing object.
+      const flat = { type: "object", additionalProperties: { type: "string" } };
+      schema.properties[field] = { description, anyOf: [flat, ...forms] };
+    } else if (name.endsWith("Response") && RETURNED.test(field) && forms[0].$ref && !/unset/i.test(description)) {
+      schema.properties[field] = { description, ...forms[0] };
+    }
+  }
+}
 
 const types = await openapiTS(api, { emptyObjectsUnknown: true, defaultNonNullable: false });
 const folder = new URL("../src/generated/", import.meta.url);

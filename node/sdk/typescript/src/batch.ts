@@ -1,7 +1,8 @@
 // Publishes any number of events in as few requests as possible, and retries only the events that failed.
 
+import { bytes } from "./bytes.js";
 import { PushrailError } from "./error.js";
-import { bytes, encode, type NewEvent, type Receipt } from "./event.js";
+import { encode, type NewEvent, type Receipt } from "./event.js";
 import { type Failure, ofEvent } from "./failure.js";
 import type { CallOptions, Transport } from "./transport.js";
 import type { Schemas } from "./types.js";
@@ -58,7 +59,7 @@ export async function publishBatch(
   return results;
 }
 
-/** Stores the result of each entry in `results`. Returns the last transient failure if the retries ran out of time. */
+/** Stores the result of each entry in `results`. Returns the last transient failure if the retries were exhausted. */
 async function publishChunk(
   transport: Transport,
   chunk: Entry[],

@@ -1,7 +1,7 @@
 // The client: publishing and portal links, in addition to the generated services.
 
 import { type BatchResult, publishBatch } from "./batch.js";
-import { PushrailError } from "./error.js";
+import { invalid, PushrailError } from "./error.js";
 import { encode, type NewEvent, type Receipt } from "./event.js";
 import { relativeToEvent } from "./failure.js";
 import { Services } from "./generated/services.js";
@@ -21,6 +21,11 @@ export class Pushrail extends Services {
 
   /** Publishes an event. When the promise resolves, a majority of the nodes has the event on disk. */
   async publish(tenant: string, event: NewEvent, options?: CallOptions): Promise<Receipt> {
+    // An object that converts itself to a string, such as a MongoDB ID, is a valid tenant too.
+    if (typeof (Object(tenant).toJSON?.() ?? tenant) !== "string") {
+      const found = tenant && typeof tenant === "object" ? "an object" : `${String(tenant)} (${typeof tenant})`;
+      throw invalid("tenant", `must be a string, got ${found}`);
+    }
     const key = event.idempotency_key || crypto.randomUUID();
     const target = `/v1/tenants/${segment("tenant", tenant)}/events:publish`;
     const body = `{"event":${encode(tenant, event, key)}}`;

@@ -18,6 +18,8 @@ export interface ErrorDetails {
   cause?: unknown;
 }
 
+const BRAND = Symbol.for("pushrail.PushrailError");
+
 /** A failed call, a failed event in a batch, or an invalid webhook signature. */
 export class PushrailError extends Error {
   override readonly name = "PushrailError";
@@ -45,6 +47,13 @@ export class PushrailError extends Error {
     this.status = details.status;
     this.retryAfter = details.retryAfter;
     this.idempotencyKey = details.idempotencyKey;
+    Object.defineProperty(this, BRAND, { value: true });
+  }
+
+  /** Also recognizes the errors of the other build, because an application can load both the ES module and CommonJS. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    // biome-ignore lint/complexity/noThisInStatic: `this` can be a subclass, which must match only its own instances.
+    return (this === PushrailError && BRAND in Object(value)) || super[Symbol.hasInstance](value);
   }
 }
 

@@ -1,5 +1,6 @@
 // Converts an application's event into the API's message.
 
+import { bytes, isRaw, type Raw } from "./bytes.js";
 import { invalid } from "./error.js";
 import type { Schemas } from "./types.js";
 
@@ -9,10 +10,7 @@ type Time = "time" | "deliver_at" | "expires_at";
 export type NewEvent = Omit<Schemas["NewEventInput"], "tenant" | "event_type" | "payload" | Time> & {
   /** The event type, such as `order.paid`. */
   type: string;
-} & { [Field in Time]?: Date | string } & (
-    | { data: unknown; payload?: undefined }
-    | { payload: string | Uint8Array; data?: undefined }
-  );
+} & { [Field in Time]?: Date | string } & ({ data: unknown; payload?: undefined } | { payload: Raw; data?: undefined });
 
 /** The acknowledgement of an accepted event. */
 export type Receipt = Schemas["Receipt"];
@@ -29,15 +27,10 @@ export function encode(tenant: string, event: NewEvent, key: string): string {
   return JSON.stringify({ ...fields, tenant, event_type: type, idempotency_key: key, payload });
 }
 
-/** Returns a string as UTF-8, and bytes unchanged. */
-export function bytes(value: string | Uint8Array): Uint8Array {
-  return typeof value === "string" ? new TextEncoder().encode(value) : value;
-}
-
-function payloadOf({ data, payload }: NewEvent): string | Uint8Array {
+function payloadOf({ data, payload }: NewEvent): Raw {
   if ((data === undefined) === (payload === undefined)) throw invalid("data", "set exactly one of data and payload");
-  if (typeof payload === "string" || ArrayBuffer.isView(payload)) return payload;
-  if (payload !== undefined) throw invalid("payload", "must be a string or a Uint8Array; use data for other values");
+  if (isRaw(payload)) return payload;
+  if (payload !== undefined) throw invalid("payload", "must be a string or bytes; use data for other values");
   let json: string | undefined;
   try {
     json = JSON.stringify(data);

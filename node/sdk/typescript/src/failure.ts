@@ -8,7 +8,20 @@ export interface Failure extends ErrorDetails {
   accepted: "no" | "unknown";
   /** Whether the same request can succeed later or on another node. */
   isTransient: boolean;
+  /** Whether this node will fail until its TLS settings or those of the client change. */
+  isTlsMistake?: boolean;
 }
+
+/** The error codes of Node.js for TLS mistakes, with remedies. A reset or a server's internal error is transient. */
+const TLS_MISTAKES: [RegExp, string][] = [
+  [
+    /SELF_SIGNED_CERT|UNABLE_TO_GET_ISSUER|UNABLE_TO_VERIFY_LEAF|CERT_SIGNATURE_FAILURE/,
+    "; to trust a private certificate authority, set NODE_EXTRA_CA_CERTS",
+  ],
+  [/^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/, "; if this port does not use TLS, use http://"],
+  [/CERT|^(INVALID_CA|INVALID_PURPOSE|PATH_LENGTH_EXCEEDED|HOSTNAME_MISMATCH)$/, ""],
+  [/^ERR_SSL_.*(UNKNOWN_CA|HANDSHAKE_FAILURE|PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL|UNRECOGNIZED_NAME)/, ""],
+];
 
 /** The reasons for which one event of a batch is retried. Such an error has no HTTP status of its own. */
 const TRANSIENT_REASONS = [
@@ -48,7 +61,8 @@ export function ofResponse(response: Response, body: object | undefined): Failur
     retryAfter,
     // `REMOVED_SINCE` means that an earlier request with the same ID took effect.
     accepted: problem.accepted ?? (reason === "REMOVED_SINCE" ? "unknown" : accepted),
-    isTransient: reason === "STATE_UNREADABLE" || (isTransient && reason !== "TLS_REQUIRED"),
+    isTransient: reason === "STATE_UNREADABLE" || isTransient,
+    isTlsMistake: reason === "TLS_REQUIRED",
   };
 }
 
@@ -71,8 +85,15 @@ export function relativeToEvent(message: string, violations: Violation[] = []) {
 
 /** Classifies an attempt that got no complete response. */
 export function ofNetwork(server: string, cause: unknown): Failure {
-  const inner = cause instanceof Error && cause.cause instanceof Error ? cause.cause : cause;
-  const text = inner instanceof Error ? inner.message || inner.name : String(inner);
+  // `instanceof Error` is false for the errors of `fetch` under Jest, which runs tests in another realm.
+  const inner = Object(cause).cause ?? cause;
+  const { message, name, code, reason } = Object(inner);
+  const text = String(message || name || inner);
+  const mistake = TLS_MISTAKES.find(([codes]) => codes.test(code));
+  if (mistake) {
+    const message = `TLS with ${server} failed: ${reason ?? text} (${code})${mistake[1]}`;
+    return { reason: "UNREACHABLE", message, accepted: "no", isTransient: true, isTlsMistake: true, cause };
+  }
   return {
     reason: "UNREACHABLE",
     message: `no response from ${server}: ${text}`,
@@ -89,8 +110,9 @@ export function cancelled(signal: AbortSignal, accepted: "no" | "unknown"): Fail
 
 /** Returns whether an error of Node.js proves that no connection was opened. */
 function failedToConnect(error: unknown): boolean {
-  if (error instanceof AggregateError) return error.errors.every(failedToConnect);
-  const { syscall, code } = (error ?? {}) as { syscall?: string; code?: string };
+  const { errors, syscall, code, message } = Object(error);
+  if (Array.isArray(errors)) return errors.every(failedToConnect);
+  if (code === "ECONNRESET") return syscall === "connect" || /before secure TLS connection/.test(message);
   return syscall === "connect" || syscall === "getaddrinfo" || code === "UND_ERR_CONNECT_TIMEOUT";
 }
 

@@ -1,5 +1,7 @@
 // The public interface of the package.
 
+/// <reference lib="es2018" preserve="true" />
+
 export type { BatchResult } from "./batch.js";
 export { Pushrail } from "./client.js";
 export { PushrailError, type Violation } from "./error.js";

@@ -1,5 +1,6 @@
 // Converts a method's request object into the path, query and body of an HTTP request.
 
+import { isRaw, type Raw } from "./bytes.js";
 import { invalid } from "./error.js";
 
 /** How a method of the API maps to HTTP. */
@@ -20,7 +21,7 @@ export interface HttpRequest {
   method: string;
   /** The path and the query. */
   target: string;
-  body?: string | undefined;
+  body?: Raw | undefined;
   /** A `read` changes nothing, a `keyed` write takes effect at most once, and an `unkeyed` write can be duplicated. */
   kind: "read" | "keyed" | "unkeyed";
   /** The idempotency key or request ID. */
@@ -51,6 +52,9 @@ export function build(endpoint: Endpoint, request: object, token: string | undef
     delete fields[name];
     return segment(name, value);
   });
+  if (path.endsWith(":replay") && "destination" in fields && (fields.destination ?? "") === "") {
+    console.warn("pushrail: destination is empty, so the replay covers all destinations; omit it if you intend that");
+  }
   const key = endpoint.requestId ? String(fields.request_id || crypto.randomUUID()) : undefined;
   if (key) fields.request_id = key;
   if (endpoint.consistency && !fields.consistency) fields["consistency.at_least"] ||= token;
@@ -59,7 +63,7 @@ export function build(endpoint: Endpoint, request: object, token: string | undef
   const kind = method === "GET" ? "read" : key ? "keyed" : "unkeyed";
   if (endpoint.body === "fields") return { method, kind, key, target: path, body: JSON.stringify(fields) };
   const { document, ...parameters } = fields;
-  const body = endpoint.body && JSON.stringify(document);
+  const body = endpoint.body && (isRaw(document) ? document : JSON.stringify(document));
   return { method, kind, key, target: path + query(parameters), body, isLongPoll: Boolean(fields.wait) };
 }
 

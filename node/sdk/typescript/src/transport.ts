@@ -3,6 +3,7 @@
 import { invalid, PushrailError } from "./error.js";
 import { cancelled, type Failure, ofNetwork, ofResponse } from "./failure.js";
 import { build, type Endpoint, type HttpRequest } from "./request.js";
+import { stopsPrerendering, uncached } from "./uncached.js";
 
 /** The configuration of a client. */
 export interface ClientOptions {
@@ -38,14 +39,17 @@ const MAX_TIMEOUT = 2_000_000_000;
 /** A token ends with its position in the cluster's log, as this many base32 digits. */
 const POSITION_DIGITS = 13;
 
-/** The deadline and the growing retry delay of one call. */
+/** The deadline, the growing retry delay and the remaining nodes of one call. */
 export class Backoff {
+  /** The message for each node that has shown a TLS mistake. The call does not try these nodes again. */
+  readonly tlsMistakes = new Map<number, string>();
   readonly #deadline: number;
   #delay = FIRST_DELAY;
 
   constructor(
     timeout: number,
     readonly signal: AbortSignal | undefined,
+    readonly nodeCount: number,
   ) {
     this.#deadline = performance.now() + timeout;
   }
@@ -54,11 +58,11 @@ export class Backoff {
     return this.#deadline - performance.now();
   }
 
-  /** Waits until the next attempt is due or the call is cancelled. Returns false if there is no time for a retry. */
+  /** Waits until the next attempt is due or the call is cancelled. Returns false if no time or no node is left. */
   async wait(retryAfter = 0): Promise<boolean> {
     const delay = retryAfter + this.#delay * (0.5 + Math.random() / 2);
     this.#delay = Math.min(this.#delay * 2, MAX_DELAY);
-    if (delay >= this.remaining) return false;
+    if (delay >= this.remaining || this.tlsMistakes.size === this.nodeCount) return false;
     await new Promise<void>((resolve) => alarm(delay, this.signal, resolve));
     return true;
   }
@@ -70,7 +74,7 @@ export class Transport {
   readonly #headers: Record<string, string> = {};
   readonly #timeout: number;
   readonly #attemptTimeout: number;
-  readonly #fetch: typeof fetch | undefined;
+  readonly #fetch: ReturnType<typeof uncached>;
   #node = 0;
   #token: string | undefined;
 
@@ -84,7 +88,7 @@ export class Transport {
     if (apiKey) this.#headers.authorization = `Bearer ${apiKey}`;
     this.#timeout = duration("timeout", options.timeout ?? 30_000);
     this.#attemptTimeout = duration("attemptTimeout", options.attemptTimeout ?? 6000);
-    this.#fetch = options.fetch;
+    this.#fetch = uncached(options.fetch);
   }
 
   /** Calls a method of the API. */
@@ -116,11 +120,23 @@ export class Transport {
   backoff(options: CallOptions | undefined, isLongPoll = false): Backoff {
     const timeout = options?.timeout ?? this.#timeout + (isLongPoll ? MAX_WAIT : 0);
     if (options?.timeout !== undefined) duration("timeout", timeout);
-    return new Backoff(timeout, options?.signal);
+    return new Backoff(timeout, options?.signal, this.servers.length);
   }
 
   /** Sends a request once, to the current node. */
-  async attempt<T>(request: HttpRequest, { remaining, signal }: Backoff): Promise<Attempt<T>> {
+  async attempt<T>(request: HttpRequest, backoff: Backoff): Promise<Attempt<T>> {
+    const { tlsMistakes } = backoff;
+    while (tlsMistakes.has(this.#node)) this.leave(this.#node);
+    const attempt = await this.#exchange<T>(request, backoff);
+    const { node, failure } = attempt;
+    const mistake = [...tlsMistakes.values()].at(-1);
+    if (failure?.isTlsMistake) tlsMistakes.set(node, failure.message);
+    // A node that is down must not hide why the others failed.
+    else if (failure?.reason === "UNREACHABLE" && mistake) failure.message += `; ${mistake}`;
+    return attempt;
+  }
+
+  async #exchange<T>(request: HttpRequest, { remaining, signal }: Backoff): Promise<Attempt<T>> {
     const node = this.#node;
     const server = this.servers[node] ?? "";
     if (signal?.aborted) return { node, failure: cancelled(signal, "no") };
@@ -130,10 +146,10 @@ export class Transport {
     const controller = new AbortController();
     const disarm = alarm(limit, signal, () => controller.abort(new Error("the request timed out")));
     try {
-      const response = await (this.#fetch ?? fetch)(server + request.target, {
+      const response = await this.#fetch(server + request.target, {
         method: request.method,
         headers: request.body ? { ...this.#headers, "content-type": "application/json" } : this.#headers,
-        body: request.body ?? null,
+        body: (request.body ?? null) as BodyInit | null,
         redirect: "manual",
         signal: controller.signal,
       });
@@ -141,6 +157,7 @@ export class Transport {
       if (response.status === 200 && body) return { node, value: body as T };
       return { node, failure: ofResponse(response, body) };
     } catch (error) {
+      if (stopsPrerendering(error)) throw error;
       return { node, failure: signal?.aborted ? cancelled(signal, "unknown") : ofNetwork(server, error) };
     } finally {
       disarm();

@@ -14,5 +14,13 @@ export type Input<Id extends keyof operations> = Fields<operations[Id]["paramete
   (operations[Id] extends { requestBody: object } ? unknown : Fields<Json<operations[Id]["requestBody"]>>) &
   object;
 
+/**
+ * An update with the fields `Given`, which must include `version`. It can be optional in the argument's type, so that a
+ * request can be built in steps.
+ */
+export type Versioned<Request, Given extends PropertyKey> = Request & {
+  [Field in Given]?: unknown;
+} & ("version" extends Given ? unknown : { version: number });
+
 /** The response of an operation. */
 export type Output<Id extends keyof operations> = Json<operations[Id]["responses"][200]>;

@@ -1,7 +1,7 @@
 // Verifies webhook signatures according to Standard Webhooks.
 
+import { bytes, isRaw, type Raw } from "./bytes.js";
 import { invalid, PushrailError } from "./error.js";
-import { bytes } from "./event.js";
 
 /** The headers of a request, as a `Headers` object or as the plain object that Node.js provides. */
 export type WebhookHeaders = { get(name: string): string | null } | Record<string, string | string[] | undefined>;
@@ -31,13 +31,13 @@ const MAX_SIGNATURES = 32;
  */
 export async function verifyWebhook(
   secret: string | readonly string[],
-  body: string | Uint8Array,
+  body: Raw,
   headers: WebhookHeaders,
   { tolerance = 300_000, headerPrefix = "webhook-" }: VerifyOptions = {},
 ): Promise<VerifiedWebhook> {
   const keys = await Promise.all([secret].flat().map(importKey));
-  if (typeof body !== "string" && !ArrayBuffer.isView(body)) {
-    throw invalid("body", "must be the raw request body as a string or a Uint8Array, not parsed JSON");
+  if (!isRaw(body)) {
+    throw invalid("body", "must be the raw request body as a string, a Uint8Array or an ArrayBuffer, not parsed JSON");
   }
   const id = header(headers, `${headerPrefix}id`);
   const seconds = header(headers, `${headerPrefix}timestamp`);

@@ -1,4 +1,4 @@
-// Tests the client against the three nodes whose HTTP addresses are in `PUSHRAIL_TEST_SERVERS`.
+// Tests the client against the three nodes whose HTTPS addresses are in `TEST_SERVERS`.
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { Pushrail, type Schemas, verifyWebhook, type WebhookHeaders } from "pushrail";
 import { collect, fails, fakeNode } from "./support.js";
 
-const servers = (process.env.PUSHRAIL_TEST_SERVERS ?? "").split(",");
+const servers = (process.env.TEST_SERVERS ?? "").split(",");
 
 // The client sends each request to the next node, so that no read goes to the node that received the previous write.
 let turn = 0;
@@ -104,13 +104,46 @@ test("errors name the reason, the field and the outcome", async () => {
 test("a portal link is an absolute URL", async () => {
   const { url } = await client.portalLink(await newTenant(), { embed_origins: ["https://app.example.com"] });
 
-  assert.ok(url.startsWith(`http://${servers[0]}/`), url);
+  assert.ok(url.startsWith(`${servers[0]}/`), url);
 });
 
 test("event types are imported from a document", async () => {
   const document = { openapi: "3.1.0", webhooks: { "cart.left": { post: { description: "A cart was left." } } } };
 
   await client.eventTypes.import({ document });
+  await client.eventTypes.import({ document: '[{"event_type": "json"}]' });
+  await client.eventTypes.import({ document: Buffer.from("- event_type: yaml") });
 
-  assert.ok((await collect(client.eventTypes.list())).some((type) => type.event_type === "cart.left"));
+  const names = (await collect(client.eventTypes.list())).map((type) => type.event_type);
+  assert.deepEqual(names, ["cart.left", "json", "yaml"]);
+});
+
+test("the types accept the requests that the API accepts", async () => {
+  const { tenant, version, labels } = (await client.tenants.create({ tenant: "typed", labels: { plan: "pro" } }))
+    .tenant;
+  const changes: Schemas["UpdateTenantRequest"] = { labels: { labels: { plan: "free" } } };
+  changes.version = version;
+
+  const updated = await client.tenants.update({ tenant, ...changes });
+
+  assert.deepEqual([labels, updated.tenant.labels], [{ plan: "pro" }, { plan: "free" }]);
+  // @ts-expect-error An update needs a version.
+  await fails(client.tenants.update({ tenant, display_name: "A" }), { field: "version" });
+  // @ts-expect-error The field does not exist.
+  await fails(client.tenants.update({ tenant, version, name: "A" }), { field: "name" });
+});
+
+test("a TLS mistake fails a call once every node has shown it", async () => {
+  const { failures, failovers } = JSON.parse(process.env.TEST_TLS_CASES ?? "");
+  const connect = (servers: string) => new Pushrail({ servers, timeout: 60_000 });
+  const event = { type: "a", data: 1 };
+
+  for (const { servers, message, ...fields } of failures) {
+    const [start, expected] = [performance.now(), { ...fields, message: new RegExp(message) }];
+    await assert.rejects(connect(servers).publish("acme", event), expected);
+    const [{ error }] = await connect(servers).publishBatch("acme", [event]);
+    await assert.rejects(Promise.reject(error), expected);
+    assert.ok(performance.now() - start < 50_000);
+  }
+  for (const servers of failovers) await connect(servers).apiKeys.create({ api_key: randomUUID(), role: "admin" });
 });

@@ -144,6 +144,8 @@ test("invalid arguments are rejected before anything is sent", async (t) => {
   await fails(client.destinations.delete({ tenant: "acme", destination: ".." }), { field: "destination" });
   await fails(client.publish("acme", { type: "a", data: 1n }), { field: "data" });
   await fails(client.publish("acme", { ...EVENT, deliver_at: new Date("soon") }), { field: "deliver_at" });
+  // @ts-expect-error A tenant's ID is a string.
+  await fails(client.publish(42, EVENT), { message: "tenant: must be a string, got 42 (number)" });
   // @ts-expect-error An event needs a payload.
   await fails(client.publish("acme", { type: "a" }), { field: "data" });
   // @ts-expect-error The request needs a tenant.
@@ -161,4 +163,14 @@ test("an unset tenant does not widen a call to all tenants", async () => {
     await fails(client.tenants.create({ tenant }), { field: "tenant" });
   }
   assert.deepEqual(await collect(client.destinations.list()), []);
+});
+
+test("an unset destination warns that it widens a replay", async (t) => {
+  const client = new Pushrail({ servers: "node", fetch: async () => Response.json({}) });
+  const warn = t.mock.method(console, "warn", () => {});
+
+  await client.deliveries.replay({ tenant: "acme", destination: undefined });
+  await client.deliveries.replay({ tenant: "acme" });
+
+  assert.equal(warn.mock.callCount(), 1);
 });

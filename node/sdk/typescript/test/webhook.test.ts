@@ -24,6 +24,7 @@ test("a signature is accepted with any form of secret, body and headers", async 
   await verifyWebhook([OTHER, SECRET.slice("whsec_".length)], Buffer.from(BODY), new Headers(signed([SECRET])));
   await verifyWebhook(SECRET, BODY, signed([SECRET], 0, "Svix-"), { headerPrefix: "svix-" });
   await verifyWebhook(SECRET, BODY, signed([SECRET], 400_000), { tolerance: 600_000 });
+  await verifyWebhook(SECRET, await new Response(BODY).arrayBuffer(), signed([SECRET]));
   await verifyWebhook("plain:secret", BODY, signed([btoa("secret")]));
 });
 

@@ -77,7 +77,7 @@ type roundRobin struct{ requests int }
 
 func (r *roundRobin) RoundTrip(request *http.Request) (*http.Response, error) {
 	request = request.Clone(request.Context())
-	request.URL.Host = servers[r.requests%len(servers)]
+	request.URL.Host = strings.TrimPrefix(servers[r.requests%len(servers)], "https://")
 	r.requests++
 	return http.DefaultTransport.RoundTrip(request)
 }
@@ -150,7 +150,7 @@ func TestAnUpdateChangesOnlyTheFieldsThatAreSet(t *testing.T) {
 	client, tenant := newTenant(t)
 	labels := pushrail.Labels{"labels": "gold"}
 	created := must(client.Destinations.Create(ctx, pushrail.CreateDestinationRequest{
-		Tenant: tenant, Destination: "hook", Kind: "webhook", Settings: map[string]any{"url": "http://" + servers[0]},
+		Tenant: tenant, Destination: "hook", Kind: "webhook", Settings: map[string]any{"url": servers[0]},
 		Description: "orders", Labels: labels,
 	}))
 
@@ -166,12 +166,34 @@ func TestAnUpdateChangesOnlyTheFieldsThatAreSet(t *testing.T) {
 	equal(t, *updated.Retry.Waits.Explicit, pushrail.ExplicitWaitsInput{pushrail.Duration(90 * time.Second)})
 }
 
+func TestZeroDurationIsSentAndAPlainZeroIsUnset(t *testing.T) {
+	client, tenant := newTenant(t)
+	signatures := make(chan int, 10)
+	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		signatures <- len(strings.Fields(r.Header.Get("webhook-signature")))
+	}))
+	defer receiver.Close()
+	secretsAfter := func(overlap pushrail.Duration) int {
+		must(client.Destinations.RotateCredential(ctx, pushrail.RotateCredentialRequest{Tenant: tenant, Destination: "hook", Overlap: overlap}))
+		must(client.Destinations.Test(ctx, pushrail.TestDestinationRequest{Tenant: tenant, Destination: "hook"}))
+		return <-signatures
+	}
+
+	created := must(client.Destinations.Create(ctx, pushrail.CreateDestinationRequest{
+		Tenant: tenant, Destination: "hook", Kind: "webhook", Settings: map[string]any{"url": receiver.URL},
+		DisableAfter: pushrail.ZeroDuration, Retry: &pushrail.RetryPolicyInput{Floor: pushrail.ZeroDuration},
+	})).Destination
+
+	equal(t, []pushrail.Duration{*created.DisableAfter, *created.Retry.Floor}, []pushrail.Duration{0, 0})
+	equal(t, []int{secretsAfter(0), secretsAfter(pushrail.ZeroDuration)}, []int{2, 1})
+}
+
 func TestAPortalLinkPointsToTheFirstServer(t *testing.T) {
 	client, tenant := newTenant(t)
 
 	link := must(client.PortalLink(ctx, tenant, pushrail.CreatePortalLinkRequest{TTL: pushrail.Duration(time.Hour)}))
 
-	equal(t, strings.HasPrefix(link.URL, "http://"+servers[0]+"/"), true)
+	equal(t, strings.HasPrefix(link.URL, servers[0]+"/"), true)
 }
 
 func TestTheResponsesOfOtherServicesAreDecoded(t *testing.T) {

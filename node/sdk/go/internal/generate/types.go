@@ -74,6 +74,7 @@ func (g *generator) fields(owner string, s *schema) (code string) {
 	required := set(s.Required...)
 	for _, name := range keys(s.Properties) {
 		property, tag := s.Properties[name], name
+		description := property.Description
 		goType := g.goType(exported(owner)+exported(name), property)
 		if !required[name] {
 			tag += ",omitempty"
@@ -81,10 +82,24 @@ func (g *generator) fields(owner string, s *schema) (code string) {
 			if g.isStruct(property) || property.isNullable() || zeroMatters[owner+"."+name] {
 				goType = pointer(goType)
 			}
+			description = describeZero(description, goType)
 		}
-		code += fmt.Sprintf("%s%s %s `json:%q`\n", comment(property.Description), exported(name), goType, tag)
+		code += fmt.Sprintf("%s%s %s `json:%q`\n", comment(description), exported(name), goType, tag)
 	}
 	return code
+}
+
+// describeZero adapts the description of an optional field whose Go type cannot express the API's empty value directly.
+func describeZero(description, goType string) string {
+	switch goType {
+	case "Duration":
+		return strings.ReplaceAll(description, "Zero ", "ZeroDuration ") + " A plain 0 leaves the field unset, unlike ZeroDuration."
+	case "*map[string]any":
+		return strings.ReplaceAll(description, "An empty string", "A pointer to a nil map")
+	case "json.RawMessage":
+		return strings.ReplaceAll(description, "An empty string", `json.RawMessage("null")`)
+	}
+	return description
 }
 
 // choice declares a struct with one field for each variant of a oneof.

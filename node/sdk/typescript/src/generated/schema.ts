@@ -1853,7 +1853,7 @@ export interface components {
         /** @description The response of `Deliveries.Backfill`. */
         BackfillDeliveriesResponse: {
             /** @description The current state of the job. */
-            job: components["schemas"]["DeadLetterJob"] | null;
+            job: components["schemas"]["DeadLetterJob"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -1907,7 +1907,7 @@ export interface components {
         /** @description The response of `DeadLetters.CancelJob`. */
         CancelDeadLetterJobResponse: {
             /** @description The current state of the job. */
-            job: components["schemas"]["DeadLetterJob"] | null;
+            job: components["schemas"]["DeadLetterJob"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -2153,7 +2153,7 @@ export interface components {
         /** @description The response of `ApiKeys.Create`. */
         CreateApiKeyResponse: {
             /** @description The current state of the API key. */
-            api_key: components["schemas"]["ApiKey"] | null;
+            api_key: components["schemas"]["ApiKey"];
             /** @description The secret that callers send. Save it now, because it cannot be retrieved later. */
             secret: string;
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
@@ -2183,7 +2183,9 @@ export interface components {
             /** @description The destination type, such as `webhook`. `Kinds.List` returns all types. */
             kind?: string;
             /** @description Name-value pairs by which you can filter destinations. */
-            labels?: components["schemas"]["LabelsInput"];
+            labels?: {
+                [key: string]: string;
+            } | components["schemas"]["LabelsInput"];
             /** @description The maximum average number of events per second, up to 1,000,000. If 0, only the destination type's own limit applies, if it has one. */
             rate_limit?: number;
             /**
@@ -2212,7 +2214,7 @@ export interface components {
             /** @description The value of `credential` as a JSON object. It is null if that value is empty or encrypted. */
             credential_object: Record<string, unknown> | null;
             /** @description The current state of the destination. */
-            destination: components["schemas"]["Destination"] | null;
+            destination: components["schemas"]["Destination"];
             /** @description The current state of the route that was created for `subscription`. Unset if the request had no subscription, or if this is a retried request and the route has since been deleted. */
             route: components["schemas"]["Route"] | null;
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
@@ -2242,7 +2244,7 @@ export interface components {
         /** @description The response of `EventTypes.Create`. */
         CreateEventTypeResponse: {
             /** @description The current state of the event type. */
-            event_type: components["schemas"]["EventType"] | null;
+            event_type: components["schemas"]["EventType"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -2310,7 +2312,7 @@ export interface components {
         /** @description The response of `Routes.Create`. */
         CreateRouteResponse: {
             /** @description The current state of the route. */
-            route: components["schemas"]["Route"] | null;
+            route: components["schemas"]["Route"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -2323,7 +2325,9 @@ export interface components {
             /** @description If true and a tenant with this ID exists, the call returns that tenant unchanged instead of failing with ALREADY_EXISTS. Requires `tenant`. If several requests run concurrently, exactly one creates the tenant. The call fails with ABORTED, reason TENANT_DELETING, while a tenant with this ID is being deleted. */
             if_not_exists?: boolean;
             /** @description Name-value pairs by which you can filter tenants. Requires data format 3. */
-            labels?: components["schemas"]["LabelsInput"];
+            labels?: {
+                [key: string]: string;
+            } | components["schemas"]["LabelsInput"];
             /** @description The tenant's limits on publishing. By default, there are none. */
             quota?: components["schemas"]["QuotaInput"];
             /** @description Up to 8 public keys (`age1…`) for the age encryption format. The payloads of new events are encrypted with these keys, which makes the events private. If the list is empty, new events are not private. */
@@ -2346,7 +2350,7 @@ export interface components {
             /** @description True if `if_not_exists` was set and another request had already created the tenant. */
             existed: boolean;
             /** @description The current state of the tenant. */
-            tenant: components["schemas"]["Tenant"] | null;
+            tenant: components["schemas"]["Tenant"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -2693,7 +2697,7 @@ export interface components {
         /** @description The response of `Issuer.Disable`. */
         DisableIssuerResponse: {
             /** @description The issuer after the change. */
-            issuer: components["schemas"]["IssuerSettings"] | null;
+            issuer: components["schemas"]["IssuerSettings"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -2897,7 +2901,7 @@ export interface components {
             /** @description The deliveries, in the order in which their destinations were selected. */
             deliveries: components["schemas"]["ExplainedDelivery"][];
             /** @description The event, without its payload. */
-            event: components["schemas"]["Event"] | null;
+            event: components["schemas"]["Event"];
             /** @description The current time on the cluster's clock. Compare `due` times with this. */
             now: string | null;
             /** @description The size of the payload in bytes. */
@@ -3029,7 +3033,7 @@ export interface components {
             /** @description An upper bound on the age of that state. Unset if unknown. */
             age: string | null;
             /** @description The current state of the API key. */
-            api_key: components["schemas"]["ApiKey"] | null;
+            api_key: components["schemas"]["ApiKey"];
             /** @description The consistency token of the state that this response was read from. */
             applied: string;
         };
@@ -3040,7 +3044,7 @@ export interface components {
             /** @description The consistency token of the state that this response was read from. */
             applied: string;
             /** @description The tenant's contacts. */
-            contacts: components["schemas"]["Contacts"] | null;
+            contacts: components["schemas"]["Contacts"];
         };
         /** @description The response of `DeadLetters.GetJob`. */
         GetDeadLetterJobResponse: {
@@ -3049,7 +3053,7 @@ export interface components {
             /** @description The consistency token of the state that this response was read from. */
             applied: string;
             /** @description The current state of the job. */
-            job: components["schemas"]["DeadLetterJob"] | null;
+            job: components["schemas"]["DeadLetterJob"];
         };
         /** @description The response of `DeadLetters.Get`. */
         GetDeadLetterResponse: {
@@ -3058,9 +3062,9 @@ export interface components {
             /** @description The consistency token of the state that this response was read from. */
             applied: string;
             /** @description The dead letter. */
-            dead_letter: components["schemas"]["DeadLetter"] | null;
+            dead_letter: components["schemas"]["DeadLetter"];
             /** @description The event, without its payload. */
-            event: components["schemas"]["Event"] | null;
+            event: components["schemas"]["Event"];
             /** @description When the dead letter expires. */
             kept_until: string | null;
             /** @description The size of the payload in bytes. */
@@ -3075,7 +3079,7 @@ export interface components {
             /** @description The consistency token of the state that this response was read from. */
             applied: string;
             /** @description The current state of the destination. */
-            destination: components["schemas"]["Destination"] | null;
+            destination: components["schemas"]["Destination"];
             /** @description The destination's response rules, in the order in which they are evaluated. These are the rules of its type, adjusted for the setting `retry_statuses`. */
             rules: components["schemas"]["KindRule"][];
         };
@@ -3086,7 +3090,7 @@ export interface components {
             /** @description The consistency token of the state that this response was read from. */
             applied: string;
             /** @description The event, with its payload. */
-            event: components["schemas"]["Event"] | null;
+            event: components["schemas"]["Event"];
         };
         /** @description The response of `EventTypes.Get`. */
         GetEventTypeResponse: {
@@ -3095,7 +3099,7 @@ export interface components {
             /** @description The consistency token of the state that this response was read from. */
             applied: string;
             /** @description The current state of the event type. */
-            event_type: components["schemas"]["EventType"] | null;
+            event_type: components["schemas"]["EventType"];
         };
         /** @description The response of `Tenants.GetExpunge`. */
         GetExpungeResponse: {
@@ -3117,12 +3121,12 @@ export interface components {
             /** @description The consistency token of the state that this response was read from. */
             applied: string;
             /** @description The issuer. */
-            issuer: components["schemas"]["IssuerSettings"] | null;
+            issuer: components["schemas"]["IssuerSettings"];
         };
         /** @description The response of `Kinds.Get`. */
         GetKindResponse: {
             /** @description The destination type. */
-            kind: components["schemas"]["Kind"] | null;
+            kind: components["schemas"]["Kind"];
         };
         /** @description The response of `Portal.GetSettings`. */
         GetPortalSettingsResponse: {
@@ -3136,7 +3140,7 @@ export interface components {
                 text: string | null;
             };
             /** @description The current settings. */
-            settings: components["schemas"]["PortalSettings"] | null;
+            settings: components["schemas"]["PortalSettings"];
         };
         /** @description The response of `Routes.Get`. */
         GetRouteResponse: {
@@ -3145,7 +3149,7 @@ export interface components {
             /** @description The consistency token of the state that this response was read from. */
             applied: string;
             /** @description The current state of the route. */
-            route: components["schemas"]["Route"] | null;
+            route: components["schemas"]["Route"];
         };
         /** @description The response of `Stats.Get`. */
         GetStatsResponse: {
@@ -3174,7 +3178,7 @@ export interface components {
             /** @description The consistency token of the state that this response was read from. */
             applied: string;
             /** @description The current state of the tenant. */
-            tenant: components["schemas"]["Tenant"] | null;
+            tenant: components["schemas"]["Tenant"];
         };
         /** @description The response of `Maintenance.GetVerification`. */
         GetVerificationResponse: {
@@ -3858,7 +3862,7 @@ export interface components {
         /** @description The response of `DeadLetters.PauseJob`. */
         PauseDeadLetterJobResponse: {
             /** @description The current state of the job. */
-            job: components["schemas"]["DeadLetterJob"] | null;
+            job: components["schemas"]["DeadLetterJob"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -3873,7 +3877,7 @@ export interface components {
         /** @description The response of `Destinations.Pause`. */
         PauseDestinationResponse: {
             /** @description The current state of the destination. */
-            destination: components["schemas"]["Destination"] | null;
+            destination: components["schemas"]["Destination"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -4108,7 +4112,7 @@ export interface components {
         /** @description The response of `Deliveries.Recover`. */
         RecoverDeliveriesResponse: {
             /** @description The current state of the job. */
-            job: components["schemas"]["DeadLetterJob"] | null;
+            job: components["schemas"]["DeadLetterJob"];
             /** @description Whether the destination was paused or disabled, and this call resumed it. */
             resumed: boolean;
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
@@ -4210,7 +4214,7 @@ export interface components {
         /** @description The response of `Deliveries.Replay`. */
         ReplayDeliveriesResponse: {
             /** @description The current state of the job. */
-            job: components["schemas"]["DeadLetterJob"] | null;
+            job: components["schemas"]["DeadLetterJob"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -4317,7 +4321,7 @@ export interface components {
         /** @description The response of `DeadLetters.ResumeJob`. */
         ResumeDeadLetterJobResponse: {
             /** @description The current state of the job. */
-            job: components["schemas"]["DeadLetterJob"] | null;
+            job: components["schemas"]["DeadLetterJob"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -4332,7 +4336,7 @@ export interface components {
         /** @description The response of `Destinations.Resume`. */
         ResumeDestinationResponse: {
             /** @description The current state of the destination. */
-            destination: components["schemas"]["Destination"] | null;
+            destination: components["schemas"]["Destination"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -4396,7 +4400,7 @@ export interface components {
         /** @description The response of `Deliveries.RetryAll`. */
         RetryAllDeliveriesResponse: {
             /** @description The current state of the job. */
-            job: components["schemas"]["DeadLetterJob"] | null;
+            job: components["schemas"]["DeadLetterJob"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -4493,7 +4497,7 @@ export interface components {
             /** @description The value of `credential` as a JSON object. It is null if that value is empty or encrypted. */
             credential_object: Record<string, unknown> | null;
             /** @description The current state of the destination. */
-            destination: components["schemas"]["Destination"] | null;
+            destination: components["schemas"]["Destination"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -4516,7 +4520,7 @@ export interface components {
         /** @description The response of `Issuer.RotateKey`. */
         RotateIssuerKeyResponse: {
             /** @description The issuer after the change. */
-            issuer: components["schemas"]["IssuerSettings"] | null;
+            issuer: components["schemas"]["IssuerSettings"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -4609,7 +4613,7 @@ export interface components {
         /** @description The response of `Emails.SetContacts`. */
         SetContactsResponse: {
             /** @description The contacts that this request set. */
-            contacts: components["schemas"]["Contacts"] | null;
+            contacts: components["schemas"]["Contacts"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -4626,7 +4630,7 @@ export interface components {
         /** @description The response of `Issuer.Set`. */
         SetIssuerResponse: {
             /** @description The issuer after the change. */
-            issuer: components["schemas"]["IssuerSettings"] | null;
+            issuer: components["schemas"]["IssuerSettings"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -4706,7 +4710,7 @@ export interface components {
         /** @description The response of `DeadLetters.StartJob`. */
         StartDeadLetterJobResponse: {
             /** @description The current state of the job. */
-            job: components["schemas"]["DeadLetterJob"] | null;
+            job: components["schemas"]["DeadLetterJob"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -4954,7 +4958,9 @@ export interface components {
             /** @description Whether a dead letter blocks later events with the same ordering key. */
             hold_behind_dead?: boolean | null;
             /** @description The new labels, which replace all existing ones. */
-            labels?: components["schemas"]["LabelsInput"] | null;
+            labels?: {
+                [key: string]: string;
+            } | components["schemas"]["LabelsInput"] | null;
             /** @description The maximum average number of events per second, up to 1,000,000. If 0, only the destination type's own limit applies, if it has one. */
             rate_limit?: number | null;
             /**
@@ -4976,7 +4982,7 @@ export interface components {
         /** @description The response of `Destinations.Update`. */
         UpdateDestinationResponse: {
             /** @description The current state of the destination. */
-            destination: components["schemas"]["Destination"] | null;
+            destination: components["schemas"]["Destination"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -5001,7 +5007,7 @@ export interface components {
         /** @description The response of `EventTypes.Update`. */
         UpdateEventTypeResponse: {
             /** @description The current state of the event type. */
-            event_type: components["schemas"]["EventType"] | null;
+            event_type: components["schemas"]["EventType"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -5048,7 +5054,7 @@ export interface components {
         /** @description The response of `Portal.UpdateSettings`. */
         UpdatePortalSettingsResponse: {
             /** @description The current settings. */
-            settings: components["schemas"]["PortalSettings"] | null;
+            settings: components["schemas"]["PortalSettings"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -5075,7 +5081,7 @@ export interface components {
         /** @description The response of `Routes.Update`. */
         UpdateRouteResponse: {
             /** @description The current state of the route. */
-            route: components["schemas"]["Route"] | null;
+            route: components["schemas"]["Route"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };
@@ -5086,7 +5092,9 @@ export interface components {
             /** @description The customer's human-readable name, up to 256 bytes. An empty string removes it. Requires data format 3. */
             display_name?: string | null;
             /** @description The new labels, which replace all existing ones. Requires data format 3. */
-            labels?: components["schemas"]["LabelsInput"] | null;
+            labels?: {
+                [key: string]: string;
+            } | components["schemas"]["LabelsInput"] | null;
             /** @description The new quota, which replaces all existing limits. */
             quota?: components["schemas"]["QuotaInput"] | null;
             /** @description Up to 8 public keys for the age encryption format. The payloads of new events are encrypted with these keys. They replace the previous list. If empty, the list is unchanged. */
@@ -5108,7 +5116,7 @@ export interface components {
         /** @description The response of `Tenants.Update`. */
         UpdateTenantResponse: {
             /** @description The current state of the tenant. */
-            tenant: components["schemas"]["Tenant"] | null;
+            tenant: components["schemas"]["Tenant"];
             /** @description A consistency token. Pass it as `consistency.at_least` to read this change from any node. */
             token: string;
         };

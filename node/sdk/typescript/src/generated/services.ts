@@ -2,7 +2,7 @@
 
 import { type List, list, pages } from "../pages.js";
 import type { CallOptions, Transport } from "../transport.js";
-import type { Input, Output } from "../types.js";
+import type { Input, Output, Versioned } from "../types.js";
 
 /** The services of the API. */
 export class Services {
@@ -323,7 +323,7 @@ export class Services {
        *
        * Once the call returns, every new attempt on any node uses the new configuration. The destination type cannot be changed. To change the credential, use `RotateCredential`. Fails with ABORTED, reason VERSION_MOVED, if `version` is not the destination's current version.
        */
-      update: (request: Input<"Destinations_Update">, options?: CallOptions): Promise<Output<"Destinations_Update">> =>
+      update: <Given extends keyof Input<"Destinations_Update">>(request: Versioned<Input<"Destinations_Update">, Given>, options?: CallOptions): Promise<Output<"Destinations_Update">> =>
         transport.call({"method":"PATCH","paths":["/v1/tenants/{tenant}/destinations/{destination}"],"body":"fields","requestId":true}, request, options),
       /**
        * Pauses a destination
@@ -429,14 +429,14 @@ export class Services {
        *
        * Fails with ABORTED, reason VERSION_MOVED, if `version` is not the event type's current version.
        */
-      update: (request: Input<"EventTypes_Update">, options?: CallOptions): Promise<Output<"EventTypes_Update">> =>
+      update: <Given extends keyof Input<"EventTypes_Update">>(request: Versioned<Input<"EventTypes_Update">, Given>, options?: CallOptions): Promise<Output<"EventTypes_Update">> =>
         transport.call({"method":"PATCH","paths":["/v1/event-types/{event_type}"],"body":"fields","requestId":true}, request, options),
       /**
        * Registers or replaces the event types that a document describes
        *
        * Other types are kept. Importing the same document again changes nothing, so the call is always safe to retry. Over HTTP, the request body is the document itself.
        */
-      import: (request: Input<"EventTypes_Import"> & { document: object }, options?: CallOptions): Promise<Output<"EventTypes_Import">> =>
+      import: (request: Input<"EventTypes_Import"> & { document: object | string }, options?: CallOptions): Promise<Output<"EventTypes_Import">> =>
         transport.call({"method":"POST","paths":["/v1/event-types:import"],"body":"document"}, request, options),
     };
   }
@@ -665,7 +665,7 @@ export class Services {
        *
        * The change applies to events that are published after the call returns. Earlier events are not routed again. Fails with ABORTED, reason VERSION_MOVED, if `version` is not the route's current version.
        */
-      update: (request: Input<"Routes_Update">, options?: CallOptions): Promise<Output<"Routes_Update">> =>
+      update: <Given extends keyof Input<"Routes_Update">>(request: Versioned<Input<"Routes_Update">, Given>, options?: CallOptions): Promise<Output<"Routes_Update">> =>
         transport.call({"method":"PATCH","paths":["/v1/tenants/{tenant}/routes/{route}"],"body":"fields","requestId":true}, request, options),
       /**
        * Tests a route
@@ -724,7 +724,7 @@ export class Services {
        *
        * Fails with ABORTED, reason VERSION_MOVED, if `version` is not the tenant's current version.
        */
-      update: (request: Input<"Tenants_Update">, options?: CallOptions): Promise<Output<"Tenants_Update">> =>
+      update: <Given extends keyof Input<"Tenants_Update">>(request: Versioned<Input<"Tenants_Update">, Given>, options?: CallOptions): Promise<Output<"Tenants_Update">> =>
         transport.call({"method":"PATCH","paths":["/v1/tenants/{tenant}"],"body":"fields","requestId":true}, request, options),
       /**
        * Returns the progress of a tenant's latest erasure
