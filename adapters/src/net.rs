@@ -1,7 +1,8 @@
 //! Outbound connections for all destination types, with timeouts, size limits and the address guard. An exchange is one
-//! request and its response. Redirects are never followed. A request is retried at most once, and only if a connection
-//! problem prevented the response.
+//! request and its response. Redirects are never followed. [`crate::http::exchange`] decides when a request is sent
+//! again.
 
+pub(crate) mod advice;
 pub mod client_certificate;
 pub(crate) mod connect;
 pub(crate) mod connection_monitor;
@@ -15,7 +16,9 @@ pub mod reachability;
 pub(crate) mod records;
 pub(crate) mod relay;
 pub(crate) mod resolver;
+mod response;
 mod resumption;
+pub(crate) mod shortage;
 pub(crate) mod silent;
 pub(crate) mod stream;
 pub mod trust;
@@ -24,12 +27,13 @@ use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use http::header::CONTENT_LENGTH;
 use http::{HeaderMap, Method, StatusCode, Version};
-use http_body_util::BodyExt;
 use hyper_util::client::legacy::Error as ClientError;
 use ipnet::IpNet;
+use pushrail_model::ids::TenantNo;
+use pushrail_model::shard::Partition;
 use tokio::time::{Instant, timeout_at};
 use url::Url;
 
@@ -38,30 +42,24 @@ use crate::drivers::DriverProcessConfig;
 use crate::drivers::placement::DriverPool;
 use crate::fair_share::FairShareLimiter;
 use crate::http::endpoint;
-use crate::http::excerpt;
-use crate::http::exchange::{PooledHttpClient, RawRequest, RawResponse, find_source};
+use crate::http::exchange::{self, PooledHttpClient, RawRequest, find_source};
+use crate::http::header_case::HeaderCase;
 use crate::identity::TenantTokenIssuer;
 use crate::net::client_certificate::ClientCertificate;
-use crate::net::connect::{ConnectError, RemoteAddress, TcpConnector};
-use crate::net::connector::HttpConnector;
+use crate::net::connect::{ConnectError, TcpConnector};
+use crate::net::connector::{HelloRejected, HttpConnector};
 use crate::net::guard::{AddressGuard, AmbiguousNetwork};
+use crate::net::lookups::ResolveError;
 use crate::net::proxy::EgressProxy;
 use crate::net::reachability::{ConnectionObserver, Reachability};
 use crate::net::relay::DriverRelay;
 use crate::net::relay::calls::RelayClient;
-use crate::net::resolver::{GuardedResolver, ResolveError};
+use crate::net::resolver::GuardedResolver;
 use crate::net::silent::UnresponsiveAddresses;
 use crate::net::stream::StreamConnector;
 use crate::net::trust::tls_config;
 
 pub use crate::net::resolver::{AddressSource, DnsSource};
-
-/// How much of a response is read beyond the excerpt so that its connection can be reused. If the response is longer,
-/// the connection is closed.
-const DRAIN_BYTES_MAX: usize = 64 * 1024;
-/// The time limit for reading a response body. It is short, because the status has arrived and only the excerpt is
-/// missing.
-const BODY_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// A node's configuration for outbound connections.
 #[derive(Clone, Debug)]
@@ -122,6 +120,7 @@ pub struct OutboundNetwork {
     streams: StreamConnector,
     total_timeout: Duration,
     timeout_max: Duration,
+    header_case: HeaderCase,
     drivers: Option<Arc<DriverPool>>,
     /// The parent node's relay, through which drivers connect. It is set only in a driver process.
     parent: Option<RelayClient>,
@@ -190,6 +189,7 @@ impl OutboundNetwork {
             client_certificate: None,
             total_timeout: config.total_timeout,
             relayed: FairShareLimiter::new(open_files::relayed_connections_max()),
+            relay_calls: FairShareLimiter::new(relay::CALLS_MAX),
         };
         Ok(Self {
             connector: HttpConnector::new(tcp_connector, &tls, pooled_max),
@@ -197,6 +197,7 @@ impl OutboundNetwork {
             total_timeout: config.total_timeout,
             timeout_max: config.timeout_max.unwrap_or(config.total_timeout),
             drivers: config.drivers.map(DriverPool::new),
+            header_case: HeaderCase::Lower,
             parent: None,
             identity: None,
         })
@@ -227,6 +228,11 @@ impl OutboundNetwork {
             total_timeout,
             ..self.clone()
         }
+    }
+
+    /// Sets how the names of request headers are spelled.
+    pub(crate) fn with_header_case(self, header_case: HeaderCase) -> Self {
+        Self { header_case, ..self }
     }
 
     /// Returns a copy that also trusts these certificates.
@@ -291,6 +297,16 @@ impl OutboundNetwork {
         }
     }
 
+    /// Returns a copy whose DNS lookups count towards this tenant's share.
+    #[must_use]
+    pub fn with_tenant(mut self, tenant: (Partition, TenantNo)) -> Self {
+        self.streams.tcp_connector.resolver.set_tenant(tenant);
+        self.connector = self
+            .connector
+            .with_tls(self.streams.tcp_connector.clone(), &self.streams.tls);
+        self
+    }
+
     /// Returns a copy that reports each new connection to `observer`.
     #[must_use]
     pub fn with_connection_observer(mut self, observer: ConnectionObserver) -> Self {
@@ -342,7 +358,7 @@ impl OutboundNetwork {
     /// Creates the HTTP connection pool for one `DestinationClient` (a configured destination).
     pub(crate) fn new_http_connection_pool(&self) -> HttpConnectionPool {
         HttpConnectionPool {
-            client: PooledHttpClient::new(self.connector.for_new_destination()),
+            client: PooledHttpClient::new(self.connector.for_new_destination(), self.header_case),
             total_timeout: self.total_timeout,
         }
     }
@@ -358,11 +374,11 @@ impl HttpConnectionPool {
         let target = host_and_port(&request.url);
         let raw_request = to_raw_request(request)?;
         match timeout_at(deadline, self.client.send(raw_request)).await {
-            Ok(Ok(response)) => Ok(read_response(response, deadline, needed).await),
+            Ok(Ok(response)) => Ok(response::read_response(response, deadline, needed).await),
             Ok(Err(error)) => Err(match self.client.tls_alert_since(started_at.into_std()) {
                 Some(alert) => SendError {
                     fault: SendFault::Tls,
-                    detail: format!("{target}: {alert}"),
+                    detail: format!("{target}: {alert} after the handshake"),
                 },
                 None => convert_client_error(&target, &error),
             }),
@@ -393,61 +409,19 @@ fn to_raw_request(request: HttpRequest) -> Result<RawRequest, SendError> {
     Ok(raw_request)
 }
 
-async fn read_response(response: RawResponse, deadline: Instant, needed: usize) -> HttpResponse {
-    let (head, mut body) = response.into_parts();
-    let status = head.status;
-    let remote = head.extensions.get::<RemoteAddress>();
-    let remote = remote
-        .map(|RemoteAddress(remote)| remote.clone())
-        .unwrap_or_default();
-    let keep = excerpt::excerpt_bytes_max(status).max(needed);
-
-    let deadline = deadline.min(Instant::now() + BODY_TIME_MAX);
-    let mut excerpt = BytesMut::new();
-    let mut excerpt_cut = false;
-    let mut drained = 0;
-    loop {
-        let frame = match timeout_at(deadline, body.frame()).await {
-            Ok(Some(Ok(frame))) => frame,
-            Ok(None) => break,
-            // The body failed or timed out. Dropping it closes its connection.
-            Ok(Some(Err(_))) | Err(_) => {
-                excerpt_cut = true;
-                break;
-            }
-        };
-        // Trailers are ignored.
-        let Ok(chunk) = frame.into_data() else { continue };
-        let room = keep - excerpt.len();
-        let (kept, rest) = chunk.split_at(room.min(chunk.len()));
-        excerpt.extend_from_slice(kept);
-        excerpt_cut |= !rest.is_empty();
-        drained += rest.len();
-        if drained > DRAIN_BYTES_MAX {
-            break;
-        }
-    }
-    HttpResponse {
-        status,
-        version: head.version,
-        headers: head.headers,
-        excerpt: excerpt.freeze(),
-        excerpt_cut,
-        remote,
-    }
-}
-
 /// Converts the client's error to a fault and a message.
 fn convert_client_error(target: &str, error: &ClientError) -> SendError {
     let fault = match find_source::<ConnectError>(error) {
         Some(error) => classify_connect_error(error),
         None if find_source::<rustls::Error>(error).is_some() => SendFault::Tls,
+        None if find_source::<HelloRejected>(error).is_some_and(HelloRejected::is_alert) => SendFault::Tls,
         None if error.is_connect() => SendFault::Connect,
         None => SendFault::Broken,
     };
     let message = match find_source::<ConnectError>(error) {
         // A connect error's own message is already complete.
         Some(connect_error) => connect_error.to_string(),
+        None if exchange::is_http2_failure(error) => format!("HTTP/2 failed: {}", root_cause_message(error)),
         None => root_cause_message(error),
     };
     // If the target is an IP address, the message already starts with it.
@@ -467,6 +441,9 @@ pub(crate) fn classify_connect_error(error: &ConnectError) -> SendFault {
     match error {
         ConnectError::NoAddress(ResolveError::Blocked(_)) => SendFault::AddressRefused,
         ConnectError::NoAddress(ResolveError::Unresolved(_)) => SendFault::Dns,
+        ConnectError::NoAddress(ResolveError::Busy(shortage)) | ConnectError::Busy(shortage) => {
+            shortage.report()
+        }
         ConnectError::Connect { .. }
         | ConnectError::ProxyUnreachable { .. }
         | ConnectError::TunnelFailed(_) => SendFault::Connect,

@@ -10,9 +10,12 @@ use serde_json::{Map, Value};
 use crate::adapter::{Adapter, DestinationClient};
 use crate::auth::credential_fallback::CredentialFallbackClient;
 use crate::drivers::client::DriverProcessClient;
+use crate::http::header_case::HeaderCase;
+use crate::json_check;
 use crate::masked::{self, RedactingClient};
 use crate::net::OutboundNetwork;
-use crate::net::client_certificate::{self, ClientCertificate, alerts};
+use crate::net::advice;
+use crate::net::client_certificate::{self, ClientCertificate};
 use crate::net::trust;
 use crate::settings::columns;
 use crate::settings::value_type::ValueType;
@@ -114,6 +117,7 @@ pub fn open_with_previous_credentials(
             let default_timeout = net.timeout();
             let own_timeout = settings.duration(timeout::FIELD.name);
             let net = own_timeout.map_or_else(|| net.clone(), |timeout| net.with_timeout(timeout));
+            let net = net.with_header_case(HeaderCase::from_settings(&settings));
             let trusted =
                 trust::parse_certificates(settings.text(trust::CA_CERTIFICATE.name)).unwrap_or_default();
             let net = if trusted.is_empty() {
@@ -137,11 +141,7 @@ pub fn open_with_previous_credentials(
                 let net = net_with_certificate.as_ref().unwrap_or(&net);
                 let link =
                     DriverProcessClient::wrap_if_driver_based(adapter.open(&config, net)?, spec, stored, net);
-                Ok::<_, Vec<InvalidField>>(alerts::with_alert_explanations(
-                    link,
-                    declared,
-                    &config.credential,
-                ))
+                Ok::<_, Vec<InvalidField>>(advice::with_advice(link, declared, &config))
             };
             let secrets = std::iter::once(&credential).chain(&previous);
             let secrets: Vec<String> = secrets
@@ -163,6 +163,7 @@ pub fn open_with_previous_credentials(
                     previous: previous.collect(),
                 })
             };
+            let link = json_check::wrap_if_paths_are_mapped(link, declared.family, &settings);
             let link = timeout::extend(link, net.timeout().saturating_sub(default_timeout));
             Ok(Arc::new(RedactingClient::new(
                 link, declared, &secrets, masked_url,
@@ -202,9 +203,12 @@ pub fn field_requiring_format_4(spec: &DestinationSpec) -> Option<&'static str> 
     let credential = Credential::parse(&spec.credential).ok()?;
     // Object stores have an older setting that is also named `format`.
     let chat = (spec.kind == "webhook").then_some("settings.format");
-    let mut fields =
-        chat.into_iter()
-            .chain(["settings.timeout", "settings.secret_url", "credential.full_url"]);
+    let mut fields = chat.into_iter().chain([
+        "settings.timeout",
+        "settings.header_case",
+        "settings.secret_url",
+        "credential.full_url",
+    ]);
     fields.find(|field| is_present(field, &settings, &credential))
 }
 

@@ -126,6 +126,11 @@ impl Credential {
         self.0.is_empty()
     }
 
+    /// Returns whether this field is present, even if it is `null`.
+    pub fn mentions_field(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
     /// Returns whether this field is present and not `null`.
     pub fn has_field(&self, name: &str) -> bool {
         self.0.get(name).is_some_and(|value| !value.is_null())

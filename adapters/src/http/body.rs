@@ -6,6 +6,7 @@
 //! up.
 
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 
@@ -17,13 +18,13 @@ use hyper::body::{Frame, SizeHint};
 pub(crate) struct AbortableRequestBody {
     /// `None` if the request has no body, or if the body has already been returned.
     bytes: Option<Bytes>,
-    exchange: Weak<()>,
+    exchange: Weak<AtomicBool>,
 }
 
 impl AbortableRequestBody {
     /// Creates a request body that is sent only while `exchange` is alive. The caller must keep `exchange` until the
-    /// response has arrived or the request is abandoned.
-    pub(crate) fn new(exchange: &Arc<()>, bytes: Option<Bytes>) -> Self {
+    /// response has arrived or the request is abandoned. The flag is set when the HTTP client reads the body.
+    pub(crate) fn new(exchange: &Arc<AtomicBool>, bytes: Option<Bytes>) -> Self {
         Self {
             bytes,
             exchange: Arc::downgrade(exchange),
@@ -40,9 +41,10 @@ impl hyper::body::Body for AbortableRequestBody {
         _: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, h2::Error>>> {
         // This error makes the client reset the stream, so the receiver gets at most the headers without the body.
-        if self.exchange.strong_count() == 0 {
+        let Some(was_read) = self.exchange.upgrade() else {
             return Poll::Ready(Some(Err(h2::Reason::CANCEL.into())));
-        }
+        };
+        was_read.store(true, Ordering::Relaxed);
         Poll::Ready(self.bytes.take().map(|bytes| Ok(Frame::data(bytes))))
     }
 

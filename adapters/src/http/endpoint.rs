@@ -30,7 +30,8 @@ pub(crate) fn parse_http_url(text: &str) -> Result<Url, String> {
     } else if url.port() == Some(0) {
         "must not use port 0"
     } else if !url.username().is_empty() || url.password().is_some() {
-        "must not contain a user name or password, because anyone who can view the destination can see the URL"
+        "must not contain a user name or password, because anyone who can view the destination can see the URL; \
+         put them in the credential, for a webhook as an `authorization` header"
     } else if url.fragment().is_some() {
         "must not have a fragment (#…), because fragments are never sent"
     } else if is_host_missing(text, &url) {

@@ -1,5 +1,5 @@
 //! Sends an HTTP request over one destination's own connection pool and returns the response. [`crate::net`] sends its
-//! requests through this module. A request is retried at most once, and only if a connection problem prevented the
+//! requests through this module. A request is sent again within its attempt only if a connection problem prevented the
 //! response. Responses are parsed as leniently as in browsers. A strict parser could reject the response to an event
 //! that the receiver accepted, and the event would be sent again.
 
@@ -7,12 +7,12 @@ use std::error::Error;
 use std::future::{Future, poll_fn};
 use std::io;
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use http::Response;
+use http::{Response, Version};
 use http_body_util::{Either, Full};
 use hyper::body::Incoming;
 use hyper_util::client::legacy::connect::capture_connection;
@@ -20,7 +20,10 @@ use hyper_util::client::legacy::{Client, Error as ClientError};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 
 use crate::http::body::AbortableRequestBody;
+use crate::http::header_case::{self, HeaderCase};
 use crate::http::lenient;
+use crate::http::pool_lifetime::{LIFETIMES, PoolLifetime};
+use crate::net::connect::ConnectError;
 use crate::net::connection_monitor::ConnectionUsage;
 use crate::net::connector::{HttpConnector, poll_with_served_flag};
 
@@ -52,17 +55,31 @@ type HyperClient = Client<HttpConnector, AbortableRequestBody>;
 /// The HTTP client of one `DestinationClient` (a configured destination), with its connection pool.
 pub(crate) struct PooledHttpClient {
     connector: HttpConnector,
-    pooled: HyperClient,
+    header_case: HeaderCase,
+    pool: Mutex<Pool>,
     /// A client without a pool, so each of its exchanges uses a new connection.
-    unpooled: HyperClient,
+    unpooled: Arc<HyperClient>,
+}
+
+/// The current pool. When it is replaced, its requests finish, and then its connections close.
+struct Pool {
+    client: Arc<HyperClient>,
+    lifetime: PoolLifetime,
 }
 
 impl PooledHttpClient {
     /// Creates the client without connecting.
-    pub(crate) fn new(connector: HttpConnector) -> Self {
+    pub(crate) fn new(connector: HttpConnector, header_case: HeaderCase) -> Self {
+        if header_case == HeaderCase::Title {
+            connector.force_http1();
+        }
         Self {
-            pooled: build_client(connector.clone(), IDLE_PER_LINK_MAX),
-            unpooled: build_client(connector.without_pooling(), 0),
+            pool: Mutex::new(Pool {
+                client: build_client(connector.clone(), IDLE_PER_LINK_MAX, header_case),
+                lifetime: PoolLifetime::new(Instant::now(), rand::random_range(LIFETIMES)),
+            }),
+            unpooled: build_client(connector.without_pooling(), 0, header_case),
+            header_case,
             connector,
         }
     }
@@ -72,54 +89,112 @@ impl PooledHttpClient {
         self.connector.last_tls_alert().received_since(started_at)
     }
 
-    /// Sends a request, and retries it once if a connection problem prevented the response.
-    ///
+    /// Sends a request, and sends it again if a connection problem prevented the response.
+    pub(crate) async fn send(&self, mut request: RawRequest) -> Result<RawResponse, ClientError> {
+        if self.header_case == HeaderCase::Title {
+            header_case::put_host_first(&mut request);
+        }
+        let response = self.send_with_repeats(request).await?;
+        self.lock_pool().lifetime.record_response(response.status());
+        Ok(response)
+    }
+
     /// RFC 9110, section 9.2.2, allows a client to retry an idempotent request automatically. These requests qualify,
-    /// because delivery is at least once and receivers detect duplicates by their id. The retry is identical to the
+    /// because delivery is at least once and receivers detect duplicates by their id. A repeat is identical to the
     /// first request, and belongs to the same attempt.
     ///
-    /// Invariant: a request is never sent a third time.
-    pub(crate) async fn send(&self, request: RawRequest) -> Result<RawResponse, ClientError> {
-        let client = if self.connector.should_pool() {
-            &self.pooled
+    /// Invariant: a request is sent at most five times, and the receiver can have processed at most two of them.
+    async fn send_with_repeats(&self, request: RawRequest) -> Result<RawResponse, ClientError> {
+        let started_at = Instant::now();
+        let mut client = self.client_for_request();
+        let mut was_refused = false;
+        let mut may_be_duplicate = false;
+        loop {
+            let (error, problem) = match send_once(&client, request.clone()).await {
+                Ok(response) => return Ok(response),
+                Err(failed) => failed,
+            };
+            match problem {
+                ConnectionProblem::None => return Err(error),
+                // The receiver rejected the client certificate, and would do so again.
+                ConnectionProblem::Unprocessed if self.tls_alert_since(started_at).is_some() => {
+                    return Err(error);
+                }
+                ConnectionProblem::Unprocessed if was_refused => {
+                    return match self.send_over_http1(request.clone()).await {
+                        Ok(response) if !rejects_http1(&response) => Ok(response),
+                        Err(error) if !error.is_connect() => Err(error),
+                        // The receiver supports only HTTP/2. Give the request a connection of its own.
+                        Ok(_) | Err(_) => send_once(&self.unpooled, request)
+                            .await
+                            .map_err(|(error, _)| error),
+                    };
+                }
+                ConnectionProblem::Unprocessed => was_refused = true,
+                ConnectionProblem::Stale | ConnectionProblem::SharedAndStale | ConnectionProblem::Http2
+                    if may_be_duplicate =>
+                {
+                    return Err(error);
+                }
+                ConnectionProblem::Stale => {
+                    may_be_duplicate = true;
+                    // Bypass the pool, because its other connections may be stale too.
+                    client = Arc::clone(&self.unpooled);
+                }
+                ConnectionProblem::SharedAndStale => may_be_duplicate = true,
+                ConnectionProblem::Http2 => return self.send_over_http1(request).await,
+            }
+            // All requests share the pool's single HTTP/2 connection. Remove that connection from the pool, so that the
+            // repeated requests share a new one.
+            poison_connection(&error);
+        }
+    }
+
+    /// Sends a request on a new HTTP/1.1 connection. If that works, the destination switches to HTTP/1.1.
+    async fn send_over_http1(&self, request: RawRequest) -> Result<RawResponse, ClientError> {
+        let client = build_client(self.connector.for_single_http1_request(), 0, self.header_case);
+        let response = send_once(&client, request).await.map_err(|(error, _)| error)?;
+        if !rejects_http1(&response) && self.connector.force_http1() {
+            self.lock_pool().client = self.new_pooled_client();
+        }
+        Ok(response)
+    }
+
+    fn client_for_request(&self) -> Arc<HyperClient> {
+        let mut pool = self.lock_pool();
+        if pool.lifetime.begin_request(Instant::now()) {
+            pool.client = self.new_pooled_client();
+        }
+        Arc::clone(if self.connector.should_pool() {
+            &pool.client
         } else {
             &self.unpooled
-        };
-        let (error, problem) = match send_once(client, request.clone()).await {
-            Ok(response) => return Ok(response),
-            Err(failed) => failed,
-        };
-        let again = match problem {
-            ConnectionProblem::None => return Err(error),
-            // Bypass the pool, because its other connections may be stale too.
-            ConnectionProblem::Stale => &self.unpooled,
-            // All requests share the pool's single HTTP/2 connection. Remove that connection from the pool and retry
-            // through the pool, so that the requests also share the new connection.
-            ConnectionProblem::SharedAndStale => {
-                poison_connection(&error);
-                &self.pooled
-            }
-            ConnectionProblem::Http2 => {
-                let over_http1 = build_client(self.connector.for_single_http1_request(), 0);
-                let response = send_once(&over_http1, request).await;
-                // Switch this destination to HTTP/1.1 only if the retry over HTTP/1.1 got a response.
-                if response.is_ok() {
-                    self.connector.force_http1();
-                    poison_connection(&error);
-                }
-                return response.map_err(|(error, _)| error);
-            }
-        };
-        send_once(again, request).await.map_err(|(error, _)| error)
+        })
+    }
+
+    fn new_pooled_client(&self) -> Arc<HyperClient> {
+        build_client(self.connector.clone(), IDLE_PER_LINK_MAX, self.header_case)
+    }
+
+    fn lock_pool(&self) -> MutexGuard<'_, Pool> {
+        self.pool.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn build_client(connector: HttpConnector, idle_max: usize) -> HyperClient {
+/// Returns whether a response says that the receiver supports only HTTP/2. AWS's load balancers use the status 464, and
+/// Node.js responds with `HTTP/1.0 403`.
+fn rejects_http1(response: &RawResponse) -> bool {
+    let status = response.status().as_u16();
+    matches!(status, 426 | 464 | 505) || (status == 403 && response.version() == Version::HTTP_10)
+}
+
+fn build_client(connector: HttpConnector, idle_max: usize, header_case: HeaderCase) -> Arc<HyperClient> {
     Client::builder(TokioExecutor::new())
         .timer(TokioTimer::new())
         .pool_timer(TokioTimer::new())
         .pool_idle_timeout(IDLE_TIME_MAX)
         .pool_max_idle_per_host(idle_max)
+        .http1_title_case_headers(header_case == HeaderCase::Title)
         // Accept the responses that curl and browsers accept, such as one with a PHP warning between its headers.
         .http1_max_headers(HEADERS_MAX)
         .http1_allow_spaces_after_header_name_in_responses(true)
@@ -131,6 +206,7 @@ fn build_client(connector: HttpConnector, idle_max: usize) -> HyperClient {
         .http2_keep_alive_interval(PING_AFTER)
         .http2_keep_alive_timeout(PING_TIME_MAX)
         .build(connector)
+        .into()
 }
 
 /// Prevents the pool from reusing the connection on which this error occurred.
@@ -145,6 +221,9 @@ fn poison_connection(failed: &ClientError) {
 enum ConnectionProblem {
     /// The failure was not caused by a known connection problem, so the request is not resent.
     None,
+    /// The receiver provably did not process the request. Either it said so (RFC 9113, section 8.7), or the connection
+    /// ended before the request was sent.
+    Unprocessed,
     /// A reused connection was closed. Receivers can close a keep-alive connection at any time, even while a request is
     /// on its way.
     Stale,
@@ -161,7 +240,8 @@ async fn send_once(
 ) -> Result<RawResponse, (ClientError, ConnectionProblem)> {
     // The request's body holds a weak reference to `exchange`, which is dropped when this function returns or is
     // cancelled. After that, the body is no longer sent.
-    let exchange = Arc::new(());
+    let exchange = Arc::<AtomicBool>::default();
+    let has_body = request.body().is_some();
     let mut request = request.map(|bytes| AbortableRequestBody::new(&exchange, bytes));
     let captured = capture_connection(&mut request);
     let mut sending = pin!(client.request(request));
@@ -196,8 +276,20 @@ async fn send_once(
     // `usage` tracks the connection that the request uses. Ignore it if the client failed to open a replacement
     // connection, because it then still describes the previous connection.
     let Some(usage) = usage.filter(|_| !error.is_connect()) else {
-        return Err((error, ConnectionProblem::None));
+        // Unless connecting failed, the request was waiting for a shared connection that ended too soon.
+        let cannot_connect = error.is_connect()
+            && (find_source::<ConnectError>(&error).is_some() || find_source::<io::Error>(&error).is_some());
+        let problem = if cannot_connect {
+            ConnectionProblem::None
+        } else {
+            ConnectionProblem::Unprocessed
+        };
+        return Err((error, problem));
     };
+    let is_unsent = has_body && !exchange.load(Ordering::Relaxed);
+    if usage.is_multiplexed() && is_unprocessed(&error, is_unsent) {
+        return Err((error, ConnectionProblem::Unprocessed));
+    }
     let is_flood = usage.bytes_read() >= u64::from(HEADERS_BYTES_MAX);
     if !is_flood && let Some(mut response) = lenient::parse_response(&usage.unparsed_response()) {
         if let Some(connected) = error.connect_info() {
@@ -215,6 +307,22 @@ async fn send_once(
         ConnectionProblem::None
     };
     Err((error, problem))
+}
+
+/// Returns whether an HTTP/2 request provably had no effect. `is_unsent` says that its body never left this node.
+fn is_unprocessed(error: &ClientError, is_unsent: bool) -> bool {
+    match find_source::<h2::Error>(error) {
+        Some(error) if error.is_reset() => error.reason() == Some(h2::Reason::REFUSED_STREAM),
+        // The receiver's GOAWAY fails only the streams after the last one that it may have processed.
+        Some(error) if error.is_go_away() && error.is_remote() => true,
+        Some(_) | None => is_unsent,
+    }
+}
+
+/// Returns whether a request failed because of an HTTP/2 error or an unanswered ping.
+pub(crate) fn is_http2_failure(error: &ClientError) -> bool {
+    find_source::<h2::Error>(error).is_some_and(|error| !error.is_io())
+        || find_source::<hyper::Error>(error).is_some_and(hyper::Error::is_timeout)
 }
 
 /// Returns whether the receiver requires HTTP/1.1, or sent a response with connection-specific headers. HTTP/2 forbids
@@ -242,10 +350,8 @@ fn is_closed_before_response(error: &ClientError) -> bool {
                 | io::ErrorKind::UnexpectedEof
         )
     });
-    // Over HTTP/2, retry only after GOAWAY or REFUSED_STREAM. Any other stream reset means that the receiver saw the
-    // request.
-    let gone_away = find_source::<h2::Error>(error)
-        .is_some_and(|error| error.is_go_away() || error.reason() == Some(h2::Reason::REFUSED_STREAM));
+    // The reset of an HTTP/2 stream does not count, because the receiver saw the request.
+    let gone_away = find_source::<h2::Error>(error).is_some_and(h2::Error::is_go_away);
     unfinished || broken || gone_away
 }
 

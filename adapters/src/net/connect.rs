@@ -18,13 +18,18 @@ use rustix::net::sockopt;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use crate::net::lookups::ResolveError;
 use crate::net::proxy::{EgressProxy, TunnelError};
 use crate::net::reachability::{ConnectionObserver, Reachability};
-use crate::net::resolver::{GuardedResolver, ResolveError};
+use crate::net::resolver::GuardedResolver;
+use crate::net::shortage::Shortage;
 use crate::net::silent::{ResponseTrackingStream, UnresponsiveAddresses};
 
 /// The maximum number of addresses that are tried for one name. They include both IPv4 and IPv6 if the name has both.
 const ADDRESSES_MAX: usize = 8;
+/// A lookup waits for its tenant's share for at most this fraction of the time for connecting. After that, the request
+/// is requeued, so that the wait does not use up the receiver's time.
+const LOOKUP_WAIT_DIVISOR: u32 = 20;
 /// How long an address has to accept a connection before the next one is tried as well.
 const HEAD_START: Duration = Duration::from_millis(250);
 /// How long a TLS handshake may stall before the next address is tried as well. It needs more round trips than TCP.
@@ -46,6 +51,9 @@ pub(crate) enum ConnectError {
         #[source]
         source: io::Error,
     },
+    /// This node could not open a socket.
+    #[error(transparent)]
+    Busy(Shortage),
     /// The proxy cannot be reached.
     #[error("the proxy {proxy} cannot be reached: {reason}")]
     ProxyUnreachable { proxy: String, reason: String },
@@ -136,7 +144,8 @@ impl TcpConnector {
         port: u16,
         deadline: Instant,
     ) -> Result<Vec<SocketAddr>, ConnectError> {
-        let found = timeout_at(deadline, self.resolver.resolve_allowed(host)).await;
+        let wait = deadline.saturating_duration_since(Instant::now()) / LOOKUP_WAIT_DIVISOR;
+        let found = timeout_at(deadline, self.resolver.resolve_allowed(host, wait)).await;
         let found = found.map_err(|_| ConnectError::TimedOut(self.limit))??;
         let mut addresses = interleave_address_families(&found, port);
         self.silent.sort_unresponsive_last(&mut addresses);
@@ -173,7 +182,7 @@ impl TcpConnector {
     async fn resolve_proxy(&self, proxy: &EgressProxy) -> Result<Vec<SocketAddr>, ConnectError> {
         let (host, port) = proxy.host_and_port();
         let found = self.resolver.resolve_unguarded(host).await;
-        let found = found.map_err(|reason| proxy_unreachable_error(proxy, reason.to_string()))?;
+        let found = found.map_err(|error| proxy_unreachable_error(proxy, error.into()))?;
         Ok(interleave_address_families(&found, port))
     }
 }
@@ -238,7 +247,10 @@ async fn connect(address: SocketAddr) -> Result<(TcpStream, SocketAddr), Connect
     TcpStream::connect(address)
         .await
         .map(|stream| (stream, address))
-        .map_err(|source| ConnectError::Connect { address, source })
+        .map_err(|source| {
+            Shortage::from_io_error(&source)
+                .map_or(ConnectError::Connect { address, source }, ConnectError::Busy)
+        })
 }
 
 /// Requests a tunnel to each address in turn, because concurrent requests would make the proxy open several tunnels.
@@ -278,15 +290,21 @@ async fn open_tunnel(
 ) -> Result<TcpStream, ConnectError> {
     let (mut stream, _) = race_connections(proxies)
         .await
-        .map_err(|error| proxy_unreachable_error(proxy, error.to_string()))?;
+        .map_err(|error| proxy_unreachable_error(proxy, error))?;
     proxy.open_tunnel(&mut stream, to).await?;
     Ok(stream)
 }
 
-fn proxy_unreachable_error(proxy: &EgressProxy, reason: String) -> ConnectError {
+fn proxy_unreachable_error(proxy: &EgressProxy, error: ConnectError) -> ConnectError {
+    if matches!(
+        error,
+        ConnectError::Busy(_) | ConnectError::NoAddress(ResolveError::Busy(_))
+    ) {
+        return error;
+    }
     ConnectError::ProxyUnreachable {
         proxy: proxy.to_string(),
-        reason,
+        reason: error.to_string(),
     }
 }
 
@@ -306,6 +324,10 @@ impl TcpConnection {
             io: TokioIo::new(tcp),
             remote: RemoteAddress(remote),
         }
+    }
+
+    pub(crate) fn bytes_read(&self) -> usize {
+        self.io.inner().bytes_read
     }
 }
 

@@ -2,6 +2,7 @@
 //! configuration, resolver, address guard and timeout, but each link tracks its own receiver's HTTP version and TLS
 //! session. This module also limits the number of pooled connections across all links.
 
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
@@ -19,6 +20,21 @@ use tower_service::Service;
 use crate::net::connect::{ConnectError, TcpConnection, TcpConnector};
 use crate::net::connection_monitor::{LastTlsAlert, MonitoredStream, ReuseState};
 use crate::net::resumption::TlsSessionCache;
+
+/// The size of an unencrypted TLS alert.
+const ALERT_BYTES: usize = 7;
+
+/// The server ended a TLS handshake before it had sent anything else, so a client certificate cannot be the reason.
+#[derive(Debug, thiserror::Error)]
+#[error("{0} at the start of the handshake")]
+pub(crate) struct HelloRejected(io::Error);
+
+impl HelloRejected {
+    /// Returns whether the server sent an alert, instead of only closing the connection.
+    pub(crate) fn is_alert(&self) -> bool {
+        self.0.kind() == io::ErrorKind::InvalidData
+    }
+}
 
 tokio::task_local! {
     /// Whether the request that is being polled has been given a connection.
@@ -130,9 +146,15 @@ impl HttpConnector {
     /// Returns a connector for a single request over HTTP/1.1, regardless of which HTTP version the destination
     /// normally uses.
     pub(crate) fn for_single_http1_request(&self) -> Self {
-        let connector = self.for_new_destination().without_pooling();
-        connector.force_http1();
-        connector
+        let link = ReceiverState {
+            requires_http1: true.into(),
+            last_alert: Arc::clone(&self.link.last_alert),
+            ..ReceiverState::default()
+        };
+        Self {
+            link: Arc::new(link),
+            ..self.without_pooling()
+        }
     }
 
     /// Returns the last TLS alert on any of this link's connections.
@@ -140,9 +162,9 @@ impl HttpConnector {
         &self.link.last_alert
     }
 
-    /// Makes this link's future connections use HTTP/1.1.
-    pub(crate) fn force_http1(&self) {
-        self.link.requires_http1.store(true, Ordering::Relaxed);
+    /// Makes this link's future connections use HTTP/1.1, and returns whether that is a change.
+    pub(crate) fn force_http1(&self) -> bool {
+        !self.link.requires_http1.swap(true, Ordering::Relaxed)
     }
 
     /// Returns whether this destination should use its connection pool. It should if it already has a pooled
@@ -187,8 +209,16 @@ impl SharedConnectorState {
                     Some(name) => self
                         .tls_connector(link)
                         .connect(name, TokioIo::new(plain))
+                        .into_fallible()
                         .await
-                        .map(MaybeHttpsStream::from),
+                        .map(MaybeHttpsStream::from)
+                        .map_err(|(error, plain)| {
+                            if plain.inner().bytes_read() <= ALERT_BYTES {
+                                io::Error::other(HelloRejected(error))
+                            } else {
+                                error
+                            }
+                        }),
                 }
             }
         };

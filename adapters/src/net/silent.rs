@@ -28,6 +28,7 @@ pub(crate) struct UnresponsiveAddresses(Arc<Mutex<BTreeMap<SocketAddr, Instant>>
 /// A TCP connection that records its address as silent if it is dropped before a byte arrives.
 pub(crate) struct ResponseTrackingStream {
     stream: TcpStream,
+    pub(super) bytes_read: usize,
     awaited: Option<(UnresponsiveAddresses, SocketAddr)>,
 }
 
@@ -58,7 +59,11 @@ impl ResponseTrackingStream {
     /// Wraps a connection to `address`. If `list` is `None`, the address is never recorded as silent.
     pub(crate) fn new(stream: TcpStream, address: SocketAddr, list: Option<&UnresponsiveAddresses>) -> Self {
         let awaited = list.map(|list| (list.clone(), address));
-        Self { stream, awaited }
+        Self {
+            stream,
+            awaited,
+            bytes_read: 0,
+        }
     }
 
     /// Waits for data without consuming it.
@@ -84,6 +89,7 @@ impl AsyncRead for ResponseTrackingStream {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         let polled = Pin::new(&mut self.stream).poll_read(cx, buffer);
+        self.bytes_read = self.bytes_read.saturating_add(buffer.filled().len() - before);
         if buffer.filled().len() > before
             && let Some((list, address)) = self.awaited.take()
         {

@@ -190,6 +190,8 @@ impl ServerCertVerifier for CertificateVerifier {
             Err(Error::InvalidCertificate(
                 CertificateError::UnknownIssuer
                 | CertificateError::Other(_)
+                | CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+                | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. }
                 | CertificateError::NotValidForNameContext { .. },
             )) if self.listed.contains(end_entity) => match self.names {
                 HostNameCheck::Checked => check_certificate_host_name(end_entity, server_name)

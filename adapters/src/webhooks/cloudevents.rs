@@ -21,6 +21,7 @@ use crate::auth::oauth::{self, OAuthClient};
 use crate::auth::sign::standard_webhooks::SigningSecret;
 use crate::auth::tokens;
 use crate::envelope;
+use crate::http::header_case;
 use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
 use crate::net::client_certificate::{self, alerts};
 use crate::net::trust;
@@ -118,6 +119,7 @@ static SPEC: AdapterSpec = AdapterSpec {
             docs: "Headers to send with every request. Put secret headers in the credential.",
             example: r#"{"x-tenant":"acme"}"#,
         },
+        header_case::FIELD,
         secret_url::FIELD,
         retry_statuses::FIELD,
         trace_forwarding::FIELD,
@@ -134,6 +136,7 @@ static SPEC: AdapterSpec = AdapterSpec {
         "source",
         "type",
         "headers",
+        "header_case",
         "secret_url",
         "retry_statuses",
         "forward_trace_context",

@@ -12,6 +12,7 @@ use crate::adapter::{Adapter, DestinationClient, OutgoingEvent, SendFault};
 use crate::auth::oauth::{self, OAuthClient};
 use crate::auth::sign::standard_webhooks::SigningSecret;
 use crate::auth::tokens;
+use crate::http::header_case;
 use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
 use crate::net::client_certificate::{self, alerts};
 use crate::net::trust;
@@ -82,6 +83,7 @@ pub(super) static SPEC: AdapterSpec = AdapterSpec {
         signatures::SIGNATURE_HEADERS,
         signatures::SIGNED_TEXT,
         chat::FORMAT,
+        header_case::FIELD,
         secret_url::FIELD,
         retry_statuses::FIELD,
         trace_forwarding::FIELD,
@@ -100,6 +102,7 @@ pub(super) static SPEC: AdapterSpec = AdapterSpec {
         "signature_headers",
         "signed_text",
         "format",
+        "header_case",
         "secret_url",
         "retry_statuses",
         "forward_trace_context",

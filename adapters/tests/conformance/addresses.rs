@@ -1,8 +1,9 @@
 //! Tests a host name with several addresses. An address that accepts connections but never responds must not block the
-//! other addresses.
+//! other addresses, and a name that moves is followed.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -12,7 +13,11 @@ use pushrail_model::outcome::Outcome;
 use serde_json::json;
 use tokio::net::TcpListener;
 
-use crate::support::{MockReceiver, destination, listen, open_webhook, send_sample_event, test_network_with};
+use crate::fake_dns::resolve_with;
+use crate::support::{
+    MockReceiver, ScriptedResponse, destination, eventually, listen, open_webhook, response_bytes,
+    send_sample_event, test_network_with,
+};
 use crate::tls::{CERTIFICATE, acceptor, start_http2_receiver};
 use crate::webhook::classify_result;
 
@@ -108,4 +113,28 @@ async fn non_http_fails_over_to_second_address() {
     let blocked: Vec<_> = join_all(kinds.map(reaches)).await.into_iter().flatten().collect();
 
     assert_eq!(blocked, [""; 0]);
+}
+
+#[tokio::test]
+async fn follows_dns_change_after_server_errors() {
+    let old = MockReceiver::start_with_status(503, "").await;
+    let port = old.address.port();
+    let listener = TcpListener::bind(("127.0.0.2", port)).await.unwrap();
+    let _new = MockReceiver::start_on(listener, |_| {
+        ScriptedResponse::Complete(response_bytes(200, "", b""))
+    });
+    let last_byte = Arc::new(AtomicU8::new(1));
+    let record = Arc::clone(&last_byte);
+    let names = resolve_with(move |_| vec![[127, 0, 0, record.load(Ordering::Relaxed)].into()]);
+    let net = test_network_with(|config| config.names = names);
+    let link = open_webhook(&format!("http://hooks.example:{port}/"), &net);
+    assert_eq!(send_sample_event(&*link).await.observed.status, Some(503));
+
+    last_byte.store(2, Ordering::Relaxed);
+    for _ in 0..2 {
+        send_sample_event(&*link).await;
+    }
+
+    assert_eq!(send_sample_event(&*link).await.observed.status, Some(200));
+    eventually(|| old.open_connections() == 0).await;
 }

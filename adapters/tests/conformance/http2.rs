@@ -1,4 +1,4 @@
-//! Defines HTTP/2 receivers for tests. One allows only one request at a time on each connection. Two others send
+//! Defines HTTP/2 receivers for tests. One allows only one request at a time on each connection. The others send
 //! responses that an HTTP/2 client cannot accept.
 
 use std::net::SocketAddr;
@@ -138,6 +138,8 @@ enum Http2Quirk {
     Upgrade,
     /// A stream reset with the code `HTTP_1_1_REQUIRED`.
     Http1Required,
+    /// A stream reset with the code `REFUSED_STREAM`.
+    Refused,
 }
 
 impl Http2Quirk {
@@ -145,6 +147,7 @@ impl Http2Quirk {
         let (kind, flags, payload): (u8, u8, &[u8]) = match self {
             Self::Upgrade => (1, 0x5, b"\x88\x00\x07upgrade\x02h2"),
             Self::Http1Required => (3, 0, &[0, 0, 0, 0xd]),
+            Self::Refused => (3, 0, &[0, 0, 0, 7]),
         };
         let length = u8::try_from(payload.len()).unwrap();
         [&[0, 0, length, kind, flags], &stream[..], payload].concat()
@@ -213,7 +216,11 @@ async fn serve_http1(mut stream: TlsStream<TcpStream>, seen: &RequestLog) -> std
 
 #[tokio::test]
 async fn remembers_fallback_to_http1() {
-    for quirk in [Http2Quirk::Upgrade, Http2Quirk::Http1Required] {
+    for (quirk, tries) in [
+        (Http2Quirk::Upgrade, 1),
+        (Http2Quirk::Http1Required, 1),
+        (Http2Quirk::Refused, 2),
+    ] {
         let seen = RequestLog::default();
         let address = start_quirky_receiver(quirk, Arc::clone(&seen)).await;
         let url = format!("https://hooks.example:{}/", address.port());
@@ -228,13 +235,8 @@ async fn remembers_fallback_to_http1() {
             );
         }
 
-        let expected = [
-            ("HTTP/2", "1"),
-            ("HTTP/1.1", "1"),
-            ("HTTP/1.1", "2"),
-            ("HTTP/1.1", "3"),
-        ];
-        let expected = expected.map(|(protocol, body)| (protocol, body.as_bytes().to_vec()));
+        let mut expected = vec![("HTTP/2", b"1".to_vec()); tries];
+        expected.extend([b"1", b"2", b"3"].map(|body| ("HTTP/1.1", body.to_vec())));
         assert_eq!(*seen.lock().unwrap(), expected, "{quirk:?}");
     }
 }

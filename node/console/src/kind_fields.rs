@@ -65,7 +65,7 @@ pub(super) fn drop_unavailable_settings(kind: &mut Kind, stored: &JsonObject, da
     let needs_format_4 = |name: &str| {
         matches!(
             (kind.kind.as_str(), name),
-            ("webhook", "format") | (_, "secret_url" | "timeout")
+            ("webhook", "format") | (_, "header_case" | "secret_url" | "timeout")
         )
     };
     kind.settings.retain(|field| {

@@ -179,7 +179,7 @@ pub(super) fn failure_hint(result: &TestDestinationResponse) -> Option<&'static 
         None
     } else if cause == Cause::Timeout {
         Some("to give the receiver more time, for example at a breakpoint, pass --timeout 10m")
-    } else if result.detail.contains("certificate") {
+    } else if result.detail.contains("invalid peer certificate") {
         Some("to trust a self-signed certificate, pass --skip-verify")
     } else {
         None
