@@ -3,9 +3,12 @@
 use std::process::Command;
 
 use harness::cluster::ClusterOptions;
+use harness::receiver::SignatureCheck;
 use harness::response_script::ResponseScript;
 use serde_json::{Value, json};
 
+use crate::credentials::publish_and_check_signature;
+use crate::terminal::{CliTerminal, assert_contains};
 use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 use crate::tidy::repo_root;
 use crate::web_client::WebClient;
@@ -124,6 +127,64 @@ async fn ui_shows_expiry_and_needs_key_for_new_url() {
     );
     let none = json!({ "client_certificate": null, "client_key": null });
     assert_eq!(rotate_credential(&console, "hook", none).await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn renewal_keeps_signing_secrets_and_hides_them() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let hook = env
+        .create_webhook("acme", "orders", ResponseScript::default())
+        .await;
+    let terminal = CliTerminal::new(&mut env);
+    let portal = WebClient::new(env.cluster.http_addresses()[0], "")
+        .open_portal()
+        .await;
+    let rotate = "pushrail destinations rotate orders";
+    // The destination now has as many previous secrets as it can have.
+    let [.., rotated] = [(); 3].map(|()| terminal.run_json(rotate));
+    let secret = rotated["credential"]["secret"].as_str().unwrap();
+    let with =
+        |credential: &Value| format!("printf %s '{credential}' | {rotate} --credential-file - -o json");
+    terminal.run_ok(&format!("pushrail destinations update orders --url {URL}"));
+
+    let renew = with(&credential_expiring_in(5)) + " --request-id renew";
+    let mut shown = terminal.run_ok(&format!("{renew} --keep-secret"));
+    shown += &terminal.run_ok(&format!("{renew} --keep-secret"));
+    shown += &terminal.run_expecting_code(5, &renew);
+    assert_contains(
+        &portal.get_page("destinations/orders").await.1,
+        "orders/certificate",
+    );
+    let certificate = credential_expiring_in(90)["client_certificate"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    let form = [("credential.client_certificate".to_owned(), certificate)];
+    shown += &portal.post_form("destinations/orders/certificate", &form).await.1;
+
+    assert_contains(&shown, "Client certificate of orders renewed");
+    assert!(!shown.contains(secret), "{shown}");
+    assert!(
+        !portal
+            .get_page("destinations/orders")
+            .await
+            .1
+            .contains("expires soon")
+    );
+    let conflict = terminal.run_failing(&(with(&json!({ "secret": secret })) + " --keep-secret"));
+    assert_contains(&conflict, "must be omitted");
+    terminal.run_ok(&(with(&json!({ "client_certificate": null, "client_key": null })) + " --keep-secret"));
+    let url = env.receiver.url(&hook.path);
+    terminal.run_ok(&format!("pushrail destinations update orders --url {url}"));
+    assert_eq!(
+        publish_and_check_signature(&env, &hook.path, secret).await,
+        (4, SignatureCheck::Valid)
+    );
+    terminal.run_ok(&format!("{rotate} --keep-secret --overlap 0s"));
+    assert_eq!(
+        publish_and_check_signature(&env, &hook.path, secret).await,
+        (1, SignatureCheck::Valid)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -52,7 +52,11 @@ pub(crate) fn parse_secret(credential: &str) -> String {
 
 /// Publishes one event. Returns the number of signatures on the webhook request, and the result of verifying the
 /// request with `secret`.
-async fn publish_and_check_signature(env: &TestEnv, path: &str, secret: &str) -> (usize, SignatureCheck) {
+pub(crate) async fn publish_and_check_signature(
+    env: &TestEnv,
+    path: &str,
+    secret: &str,
+) -> (usize, SignatureCheck) {
     env.receiver.verify_signatures(path, secret);
     let receipt = env
         .api()

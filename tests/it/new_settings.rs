@@ -84,13 +84,28 @@ mod mixed_versions {
         let terminal = CliTerminal::for_node(&mut cluster, 1);
         let create = "pushrail destinations create --url https://example.com/hooks";
         terminal.run_ok(&format!("{create} hook"));
+        let ignored = terminal.run_ok("pushrail destinations rotate hook --keep-secret 2>&1");
+        assert_contains(&ignored, "too old for --keep-secret");
         let mut changes = vec![
+            "pushrail destinations rotate hook --keep-secret".to_owned(),
             r#"echo '{"full_url":""}' | pushrail destinations rotate hook --credential-file -"#.to_owned(),
         ];
-        for setting in ["timeout=5s", "secret_url=true", "format=slack"] {
+        for setting in [
+            "timeout=5s",
+            "header_case=title",
+            "secret_url=true",
+            "format=slack",
+        ] {
             changes.push(format!("{create} --set {setting}"));
             changes.push(format!("pushrail destinations update hook --set {setting}"));
         }
+        for job in ["deliveries replay --since 1h", "dlq discard --all --yes"] {
+            let job = format!("pushrail {job} --destination hook --type 'order.*'");
+            assert_contains(&terminal.run_failing(&job), "too old for --type");
+            changes.push(job);
+        }
+        let import = terminal.run_failing("echo [a] | pushrail event-types import - --names-from-schema");
+        assert_contains(&import, "cannot use --names-from-schema");
 
         cluster.node(1).terminate(WAIT_TIMEOUT).await;
         cluster.node(1).set_program(&pushrail_binary());

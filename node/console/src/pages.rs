@@ -88,6 +88,7 @@ fn find_form_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) -> Optio
     Some(match *path {
         ["catalogue", kind] => add::handle_add_destination_form(request, kind).boxed(),
         ["destinations", id, "edit"] => destination_edit::edit(request, id).boxed(),
+        ["destinations", id, "certificate"] => credential::renew_certificate(request, id).boxed(),
         ["destinations", id, "rotate"] => credential::rotate(request, id).boxed(),
         ["destinations", id, "route"] => route::add(request, id).boxed(),
         ["routes", id] => route::edit(request, id).boxed(),

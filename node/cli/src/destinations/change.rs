@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use pushrail_adapters::registry;
 use pushrail_api::v1::{
     Destination, GetDestinationRequest, RotateCredentialRequest, UpdateDestinationRequest,
 };
@@ -58,13 +59,16 @@ pub(crate) struct RotateArgs {
     #[command(flatten)]
     tenant: TenantFlag,
     /// File with the new credential as a JSON object, or - for stdin. Fields that you omit keep their values, except
-    /// that a new signing secret is generated
+    /// that a new signing secret is generated unless you pass --keep-secret
     #[arg(long, value_name = "FILE")]
     credential_file: Option<PathBuf>,
     /// File that contains only the new value of the credential's `secret` field, such as whsec_…, or - for stdin. The
     /// credential's other fields keep their values
     #[arg(long, value_name = "FILE", conflicts_with = "credential_file")]
     secret_file: Option<PathBuf>,
+    /// Keep the signing secret, for example when you renew a client certificate or change a secret header
+    #[arg(long, conflicts_with = "secret_file")]
+    keep_secret: bool,
     /// How long webhooks are signed with both the new and the previous secret, at most 7d [default: 24h]
     #[arg(long, value_name = "DURATION", value_parser = times::parse_duration)]
     overlap: Option<Duration>,
@@ -170,6 +174,7 @@ pub(super) async fn rotate_credential(session: &Session, rotate: RotateArgs) -> 
         destination: rotate.destination.clone(),
         credential: read_credential(rotate.credential_file.as_deref(), rotate.secret_file.as_deref())?,
         overlap: rotate.overlap.map(times::duration_to_proto),
+        keep_secret: rotate.keep_secret,
         version: rotate.version.version.unwrap_or_default(),
         request_id: String::new(),
     };
@@ -186,6 +191,9 @@ pub(super) async fn rotate_credential(session: &Session, rotate: RotateArgs) -> 
     let kind = kind
         .map(|destination| destination.kind.clone())
         .unwrap_or_default();
+    if rotate.keep_secret && registry::generated_credential_fields(&kind, credential.as_bytes()).is_some() {
+        session.warn("the node is too old for --keep-secret, so it replaced the signing secret; give the new secret to the receiver");
+    }
     print_with_credential(session, response, &kind, &credential, None)
 }
 

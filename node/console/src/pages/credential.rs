@@ -1,4 +1,5 @@
-//! Rotates a destination's credential. A secret that Pushrail generated is shown only once.
+//! Rotates a destination's credential, or only its client certificate. A secret that Pushrail generated is shown only
+//! once.
 
 use askama::Template;
 use pushrail_api::v1::{Kind, Presence, RotateCredentialRequest};
@@ -7,7 +8,7 @@ use tonic::Status;
 
 use crate::page_layout::{self, PageResult};
 use crate::pages::destination;
-use crate::params::Params;
+use crate::params::{Params, invalid_field_error};
 use crate::request::ConsoleRequest;
 use crate::view::display;
 use crate::view::form::{Field, Form, InputControl};
@@ -46,6 +47,56 @@ pub(super) async fn rotate(request: &ConsoleRequest, id: &str) -> PageResult {
     } else {
         form.into_page(&Params::default(), None)
     }
+}
+
+/// Replaces the client certificate and its key, and keeps the rest of the credential.
+pub(super) async fn renew_certificate(request: &ConsoleRequest, id: &str) -> PageResult {
+    let (_, mut kind) = destination::load_with_kind(request, id).await?;
+    kind.credential
+        .retain(|field| matches!(field.name.as_str(), "client_certificate" | "client_key"));
+    if kind.credential.is_empty() {
+        return Err(Status::not_found(
+            "this destination type has no client certificate",
+        ));
+    }
+    let mut form = Form::new(
+        format!("Renew the client certificate of {id}"),
+        "Renew certificate",
+    )
+    .with_section("", kind_fields::build_inputs("credential", &kind.credential));
+    form.lead = "The rest of the credential stays the same, including any signing secret. Leave the key empty if it has \
+                 not changed.".to_owned();
+    form.back = request.object_url("destinations", id);
+    if !request.is_post() {
+        return form.into_page(&Params::default(), None);
+    }
+    save_certificate(request, id, &kind).await.or_else(|rejection| {
+        entered_secrets::redisplay_form_without_secrets(
+            form,
+            &kind,
+            &request.params,
+            &Params::default(),
+            Some(rejection),
+        )
+    })
+}
+
+async fn save_certificate(request: &ConsoleRequest, id: &str, kind: &Kind) -> PageResult {
+    if !request.params.has("credential.client_certificate") {
+        return Err(invalid_field_error("credential.client_certificate", "required"));
+    }
+    let api_request = RotateCredentialRequest {
+        destination: id.to_owned(),
+        credential: credential_from_form(kind, &request.params)?,
+        keep_secret: true,
+        request_id: request.params.get_trimmed("request_id"),
+        ..Default::default()
+    };
+    let response = request.call_api(api_request).await?;
+    let title = format!("Client certificate of {id} renewed");
+    let lead = "All new attempts use the new certificate.".to_owned();
+    let page = render_new_credential(request, kind, id, title, lead, &response.credential);
+    page_layout::render_page(&page.title, &page)
 }
 
 fn has_generated_secret(kind: &Kind) -> bool {

@@ -52,7 +52,9 @@ impl Command {
             | Self::RewrapKeys(_) => {
                 return FORMAT_V2;
             }
-            Self::StartJob(command) if command.private_skipped > 0 => return FORMAT_V4,
+            Self::StartJob(command) if command.private_skipped > 0 || command.event_type.is_some() => {
+                return FORMAT_V4;
+            }
             Self::AdvanceJob(command) if command.from.sorting || command.from.order_group.is_some() => {
                 return FORMAT_V4;
             }
@@ -60,6 +62,7 @@ impl Command {
             Self::StartJob(command) if command.needs_format_v3() => return FORMAT_V3,
             Self::AdvanceBackfill(_) => return FORMAT_V3,
             Self::RecordCertificateWarning(_) => return FORMAT_V3,
+            Self::RotateCredential(command) if command.keeps_secret => return FORMAT_V4,
             Self::RotateCredential(command) if command.certificate_expires.is_some() => return FORMAT_V3,
             Self::RecordAttempts(command) if command.attempts.iter().any(needs_format_v3) => {
                 return FORMAT_V3;

@@ -34,6 +34,9 @@ pub struct RotateCredential {
     pub certificate_expires: Option<Timestamp>,
     /// How long the previous credential stays valid. With zero, all earlier credentials become invalid immediately.
     pub overlap: Span,
+    /// Whether the new credential has the same signing secret. The replaced credential is then dropped, because webhooks
+    /// use previous credentials only to sign.
+    pub keeps_secret: bool,
     /// The expected version, or 0 to accept any version.
     pub version: u64,
     /// The request id. If the request is repeated, the destination keeps the credential from the first request.
@@ -51,7 +54,8 @@ message!(
         version,
         request_id,
         actor,
-        certificate_expires
+        certificate_expires,
+        keeps_secret
     }
 );
 
@@ -68,7 +72,7 @@ pub(super) fn handle(
     // The hash that identifies a repeated request does not cover the credential. A repeated request therefore gets the
     // stored response, and its credential is ignored. This keeps the repeat from restoring a secret that has since been
     // replaced.
-    let content_hash = rotate_credential_request_hash(command.overlap);
+    let content_hash = rotate_credential_request_hash(command.overlap, command.keeps_secret);
     if let Some(response) = requests::response_if_repeated(context.txn, &request, content_hash)? {
         return Ok(response);
     }
@@ -88,7 +92,7 @@ pub(super) fn handle(
     destination
         .previous
         .retain(|previous| command.overlap > Span::ZERO && previous.until > context.now);
-    if destination.previous.len() >= limits::PREVIOUS_CREDENTIALS_MAX {
+    if !command.keeps_secret && destination.previous.len() >= limits::PREVIOUS_CREDENTIALS_MAX {
         let limit = u64::try_from(limits::PREVIOUS_CREDENTIALS_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached(
             "earlier credentials of a destination that still count",
@@ -98,7 +102,9 @@ pub(super) fn handle(
 
     let before = std::mem::replace(&mut destination.spec.credential, command.credential.clone());
     let mut overlap_until = None;
-    if command.overlap > Span::ZERO {
+    if command.keeps_secret {
+        overlap_until = destination.previous.first().map(|previous| previous.until);
+    } else if command.overlap > Span::ZERO {
         let until = context.now.plus(command.overlap);
         overlap_until = Some(until);
         destination.previous.insert(

@@ -52,6 +52,8 @@ pub fn create_destination_request_hash(command: &PutDestination) -> u128 {
 
 /// Returns the hash that a repeated request to rotate a credential must match. The hash excludes the credential,
 /// because a node may generate a new credential for each repeat.
-pub fn rotate_credential_request_hash(overlap: Span) -> u128 {
-    u128::from(overlap.0)
+///
+/// Invariant: the hash covers `keeps_secret`. A repeat without that option would otherwise be shown the kept secret.
+pub fn rotate_credential_request_hash(overlap: Span, keeps_secret: bool) -> u128 {
+    (u128::from(keeps_secret) << 64) | u128::from(overlap.0)
 }

@@ -32,6 +32,7 @@ pub(crate) fn rotate_command(id: &str, certificate_expires: Option<Timestamp>) -
         id: id.parse().unwrap(),
         credential: "rotated".into(),
         certificate_expires,
+        keeps_secret: false,
         overlap: Span::ZERO,
         version: 0,
         request_id: String::new(),

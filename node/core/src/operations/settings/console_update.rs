@@ -9,7 +9,9 @@ use pushrail_adapters::secret_exposure::SecretExposingChange;
 use pushrail_adapters::settings::Credential;
 use pushrail_api::v1::UpdateDestinationRequest;
 use pushrail_machine::command::{Command, RotateCredential, UpdateDestination};
+use pushrail_machine::query;
 use pushrail_model::destination::{Destination, DestinationSpec};
+use pushrail_model::format::FORMAT_V4;
 use pushrail_model::ids::TenantId;
 use pushrail_model::limits;
 use pushrail_model::response::Response;
@@ -54,6 +56,7 @@ pub(super) struct ReplacementCredential {
     sealed: bytes::Bytes,
     certificate_expires: Option<Timestamp>,
     overlap: Span,
+    keeps_secret: bool,
 }
 
 impl ApiOperations {
@@ -87,15 +90,19 @@ impl ApiOperations {
         // Webhooks use previous credentials only to sign requests. Other destination types send them to the receiver.
         let only_signs = registry::is_webhook_type(&spec.kind);
         let ends_previous = redirect.is_some() && !only_signs && !current.previous.is_empty();
+        let keeps_secret = only_signs
+            && !entered.mentions_field("secret")
+            && query::data_format(&self.replica().view())? >= FORMAT_V4;
         // If a webhook has previous signing secrets, keep them by rotating with the smallest nonzero overlap. An
         // overlap of zero would expire them. The exception is a destination that already has the maximum number of
-        // previous credentials: the state machine then accepts only an overlap of zero.
-        let keeps_previous =
-            only_signs && (1..limits::PREVIOUS_CREDENTIALS_MAX).contains(&current.previous.len());
+        // previous credentials: without `keeps_secret`, the state machine then accepts only an overlap of zero.
+        let keeps_previous = keeps_secret
+            || (only_signs && (1..limits::PREVIOUS_CREDENTIALS_MAX).contains(&current.previous.len()));
         let replacement = (!entered.is_empty() || ends_previous).then_some(ReplacementCredential {
             sealed: candidate.spec.credential,
             certificate_expires: candidate.spec.certificate_expires,
             overlap: Span(keeps_previous.into()),
+            keeps_secret,
         });
         Ok((spec, replacement))
     }
@@ -137,6 +144,7 @@ impl ApiOperations {
             credential: replacement.sealed,
             certificate_expires: replacement.certificate_expires,
             overlap: replacement.overlap,
+            keeps_secret: replacement.keeps_secret,
             version,
             // The rotation has no request id, so it is never treated as a repeated request.
             request_id: String::new(),
@@ -182,6 +190,6 @@ fn check_secrets_reentered(
     validator.into_result(Some(()))
 }
 
-fn parse_credential(credential: &[u8]) -> Result<Credential, ApiError> {
+pub(super) fn parse_credential(credential: &[u8]) -> Result<Credential, ApiError> {
     Credential::parse(credential).map_err(|invalid| ApiError::invalid(&invalid.field, invalid.reason))
 }

@@ -104,7 +104,7 @@ impl ApiOperations {
         self.require_format(FORMAT_V3, field)
     }
 
-    fn require_format(&self, needed: u32, field: &'static str) -> Result<(), ApiError> {
+    pub(super) fn require_format(&self, needed: u32, field: &'static str) -> Result<(), ApiError> {
         match query::data_format(&self.replica().view())? {
             current if current < needed => Err(ApiError::FieldNeedsFormat {
                 field,

@@ -8,12 +8,14 @@ use pushrail_machine::command::{Command, RotateCredential};
 use pushrail_machine::query::requests::{RequestOperation, rotate_credential_request_hash};
 use pushrail_model::change::Actor;
 use pushrail_model::destination::{Destination, DestinationSpec};
+use pushrail_model::format::FORMAT_V4;
 use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::limits;
 use tokio::time::Instant;
 
 use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
+use crate::operations::settings::console_update::parse_credential;
 use crate::operations::settings::credentials::SuppliedCredential;
 use crate::operations::settings::destinations::DestinationWithCredential;
 use crate::operations::settings::lookup::{ObjectChangeRequest, ObjectRef};
@@ -61,8 +63,15 @@ impl ApiOperations {
                     current: current.version,
                 });
             }
-            let sealed = self
-                .build_next_credential(&tenant, &current, request.credential.as_bytes())
+            let keeps_secret = request.keep_secret && registry::is_webhook_type(&current.spec.kind);
+            let supplied = request.credential.as_bytes();
+            let next = if keeps_secret {
+                self.build_credential_with_same_secret(&tenant, &current, supplied)
+            } else {
+                self.build_next_credential(&tenant, &current, supplied)
+            };
+            let sealed = next
+                .and_then(|plain| self.check_next_credential(&current, plain))
                 .and_then(|plain| {
                     let expires = self.certificate_expiry(&plain, current.spec.certificate_expires)?;
                     Ok((self.seal_credential(&tenant, &id, &plain)?, expires))
@@ -70,15 +79,9 @@ impl ApiOperations {
             let (credential, certificate_expires) = match sealed {
                 Ok(sealed) => sealed,
                 Err(error) => {
-                    let content = rotate_credential_request_hash(overlap);
+                    let content = rotate_credential_request_hash(overlap, keeps_secret);
                     return Err(self
-                        .error_or_already_applied(
-                            error,
-                            &change,
-                            content,
-                            request.credential.as_bytes(),
-                            deadline,
-                        )
+                        .error_or_already_applied(error, &change, content, supplied, deadline)
                         .await);
                 }
             };
@@ -88,6 +91,7 @@ impl ApiOperations {
                 credential,
                 certificate_expires,
                 overlap,
+                keeps_secret,
                 // Require the version that was read, so that the fields copied from the current credential cannot have
                 // changed in the meantime.
                 version: current.version,
@@ -109,14 +113,42 @@ impl ApiOperations {
             request_id: &change.request_id,
             complete: false,
         };
+        let mut credential = self.credential_fields_to_return(&proposed, &tenant, &current, &supplied)?;
+        if request.keep_secret && !credential.is_empty() {
+            // Do not show the kept secret, which another caller may have set.
+            let entered = parse_credential(supplied.credential)?;
+            credential = parse_credential(&credential)?
+                .retain_fields_in(&entered)
+                .to_json()
+                .into();
+        }
         Ok(DestinationWithCredential {
-            credential: self.credential_fields_to_return(&proposed, &tenant, &current, &supplied)?,
+            credential,
             destination: current,
             token: proposed.token,
         })
     }
 
-    /// Builds the new credential.
+    /// Builds a webhook's new credential from the supplied fields and the current ones.
+    fn build_credential_with_same_secret(
+        &self,
+        tenant: &TenantId,
+        current: &Destination,
+        supplied: &[u8],
+    ) -> Result<Bytes, ApiError> {
+        self.require_format(FORMAT_V4, "keep_secret")?;
+        let supplied = parse_credential(supplied)?;
+        if supplied.mentions_field("secret") {
+            return Err(ApiError::invalid(
+                "credential.secret",
+                "must be omitted if `keep_secret` is set",
+            ));
+        }
+        let before = parse_credential(&self.open_credential(tenant, current)?)?;
+        Ok(supplied.inherit_missing_from(before).to_json().into())
+    }
+
+    /// Builds the new credential, and generates a signing secret unless one is supplied.
     fn build_next_credential(
         &self,
         tenant: &TenantId,
@@ -136,9 +168,13 @@ impl ApiOperations {
                 }
             }
         };
-        let Some(credential) = validator.collect_adapter_errors(next_credential) else {
-            return validator.into_result(None);
-        };
+        let credential = validator.collect_adapter_errors(next_credential);
+        validator.into_result(credential)
+    }
+
+    /// Returns the new credential if the destination can use it.
+    fn check_next_credential(&self, current: &Destination, credential: Bytes) -> Result<Bytes, ApiError> {
+        let mut validator = FieldValidator::default();
         let plain = DestinationSpec {
             credential,
             ..current.spec.clone()

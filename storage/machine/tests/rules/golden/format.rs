@@ -157,6 +157,20 @@ fn certificate_command_encoding_is_stable() {
 }
 
 #[test]
+fn rotation_that_keeps_secret_needs_format_4() {
+    let mut command = crate::certificates::rotate_command("secure", None);
+    if let Command::RotateCredential(rotation) = &mut command {
+        rotation.keeps_secret = true;
+    }
+    assert_eq!(command.required_format(), format::FORMAT_V4);
+    let batch = single_command_batch(command);
+
+    let kept = assert_golden("certificates-keep_secret.bin", &encode_batch(&batch));
+
+    assert_eq!(decode_batch(kept).unwrap(), batch);
+}
+
+#[test]
 fn unknown_format_stops_node() {
     let batch = single_command_batch(Command::RaiseFormat(RaiseFormat {
         format: format::NEWEST + 1,

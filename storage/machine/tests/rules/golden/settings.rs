@@ -153,6 +153,7 @@ fn rotate_and_rewrap(machine: &mut TestMachine, run: impl Fn(&mut TestMachine, C
                 id: "hook".parse().unwrap(),
                 credential: Bytes::copy_from_slice(name.as_bytes()),
                 certificate_expires: None,
+                keeps_secret: false,
                 overlap: Span::DAY,
                 version: 0,
                 request_id: name.to_owned(),

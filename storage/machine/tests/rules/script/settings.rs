@@ -32,6 +32,7 @@ pub(super) fn parse_command(machine: &TestMachine, args: &LineArgs<'_>) -> Comma
                 id: id.parse().unwrap(),
                 credential: Bytes::copy_from_slice(args.named["credential"].as_bytes()),
                 certificate_expires: None,
+                keeps_secret: false,
                 overlap: args.span("overlap").unwrap_or(Span::ZERO),
                 version: args.number("version").unwrap_or(0),
                 request_id: args.request_id().to_owned(),

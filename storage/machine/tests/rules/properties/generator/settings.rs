@@ -172,6 +172,7 @@ impl CommandGenerator {
             id: pick(&DESTINATIONS, op.b).parse().unwrap(),
             credential: Bytes::from(format!("secret {}", op.d)),
             certificate_expires: None,
+            keeps_secret: false,
             overlap: pick(&[Span::ZERO, Span::HOUR, Span::DAY, Span::DAY, Span::DAY], op.d),
             version: u64::from(op.c % 7).saturating_sub(5),
             request_id: Self::pick_request_id(op),
