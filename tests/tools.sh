@@ -25,7 +25,10 @@ need_test_packages() {
   python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
   have npm || missing+=(npm)
   # Go checks the Go SDK, which supports version 1.19 because Debian 12 has that version.
-  [ "$suite" = named ] || have go || missing+=(golang-go)
+  have go || missing+=(golang-go)
+  # nginx and Apache with PHP receive webhooks, as do Go and Node.js.
+  have nginx || missing+=(nginx)
+  compgen -G '/usr/lib/apache2/modules/libphp*.so' >/dev/null || missing+=(apache2-bin libapache2-mod-php)
   # Chromium opens the console, and curl runs the commands that the console copies to the clipboard.
   have "${CHROMIUM:-chromium}" || have chromium-browser || missing+=(chromium)
   have curl || missing+=(curl)
@@ -35,25 +38,29 @@ need_test_packages() {
   # zstd unpacks the binaries of released versions.
   [ -z "${TESTS_RELEASED:-}" ] || have zstd || missing+=(zstd)
   if [ "$needs_databases" = yes ]; then
+    # The test of careless tenants sets up its own network with `ip`.
+    have ip || missing+=(iproute2)
     have clickhouse-server || missing+=(clickhouse-server)
     compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql)
+    have pgbouncer || missing+=(pgbouncer)
   fi
   if [ "$suite" = all ]; then
     # valgrind counts the instructions that the state machine's `apply` executes.
     have valgrind || missing+=(valgrind)
     have nats-server || missing+=(nats-server)
     have mariadbd || missing+=(mariadb-server)
-    have pgbouncer || missing+=(pgbouncer)
     # dnsmasq serves the DNS records for `mongodb+srv` URLs.
     have dnsmasq || missing+=(dnsmasq-base)
   fi
   [ ${#missing[@]} -eq 0 ] || install_packages "${missing[@]}"
-  # Disable the service that the ClickHouse package installs, because the tests start their own server.
-  if [[ " ${missing[*]} " == *' clickhouse-server '* ]] && have systemctl; then
-    local as=()
-    [ "$(id -u)" -eq 0 ] || as=(sudo)
-    "${as[@]}" systemctl disable --quiet --now clickhouse-server || true
-  fi
+  # Disable the services that the packages install, because the tests start their own servers.
+  local service as=()
+  [ "$(id -u)" -eq 0 ] || as=(sudo)
+  for service in clickhouse-server nginx; do
+    if [[ " ${missing[*]} " == *" $service "* ]] && have systemctl; then
+      "${as[@]}" systemctl disable --quiet --now "$service" || true
+    fi
+  done
 }
 
 # Puts Node.js 20 or later on PATH, because the TypeScript SDK needs it and Debian 12 has version 18. It is installed in
