@@ -121,7 +121,8 @@ fn configured_statuses(settings: &[u8]) -> Vec<RangeInclusive<u16>> {
     parse_status_ranges(settings.text(FIELD.name)).unwrap_or_default()
 }
 
-fn parse_status_ranges(text: &str) -> Result<Vec<RangeInclusive<u16>>, String> {
+/// Parses the value of the setting.
+pub(crate) fn parse_status_ranges(text: &str) -> Result<Vec<RangeInclusive<u16>>, String> {
     if text.len() > BYTES_MAX {
         return Err(format!("must have at most {BYTES_MAX} bytes, not {}", text.len()));
     }

@@ -190,7 +190,7 @@ def entra_trial(product: Product, target: Target, mock: TokenService, credential
 
 
 def azure(product: Product, target: Target) -> None:
-    """A federated credential of Entra ID works."""
+    """A federated credential of Entra ID works, and events wait until it is active."""
     if target.kind != "azure_blob":
         raise NotHere
     with serving(Entra, product, target) as mock:
@@ -200,7 +200,10 @@ def azure(product: Product, target: Target) -> None:
         trial.survives_an_outage()
         trial.shows_no_token()
         mock.subject = "another tenant"
-        trial.is_denied("federated credential")
+        events = trial.publish()
+        eventually("an attempt says what to check", lambda: "federated credential" in product.why(trial.name))
+        mock.subject = product.subject("acme")
+        product.delivered(trial.name, events)
 
 
 def client_secret(product: Product, target: Target) -> None:

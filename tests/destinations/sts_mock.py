@@ -157,6 +157,15 @@ def errors(product: Product, server: Target) -> None:
             service.instead_of_sts = lambda response=response: response
             shown = product.run("destinations", "test", name, "-o", "json").stdout
             holds(bool(re.search(f'"class": ?"{expected}"', shown)) and advice in shown, shown)
+    # `AssumeRole`, which a destination with a stored key calls, has its own classification.
+    front = Front(server.address, lambda _: Answer(200, b"<Credentials><AccessKeyId>ASIA"))
+    try:
+        settings = {**server.settings(front.address), "role": service.server.role}
+        name = product.destination("sqs", settings, server.credential())
+        shown = product.run("destinations", "test", name, "-o", "json").stdout
+        holds(bool(re.search('"class": ?"transient"', shown)) and "no keys" in shown, shown)
+    finally:
+        front.down()
 
 
 def no_secret_shown(product: Product, server: Target) -> None:

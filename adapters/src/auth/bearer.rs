@@ -204,16 +204,12 @@ fn classify_error(response: &HttpResponse, advice: &[KnownTokenError]) -> SendEr
         error => [error, body.get("error_description")],
     };
     let parts: Vec<&str> = parts.into_iter().flatten().filter_map(Value::as_str).collect();
-    let error = if parts.is_empty() {
-        "the response contains no access token".to_owned()
-    } else {
-        parts.join(" ")
-    };
+    let error = parts.join(" ");
     let mut failed = tokens::classify_error(response.status, &error);
     let known = advice
         .iter()
         .find(|known| known.patterns.iter().any(|pattern| error.contains(pattern)));
-    // A 2xx response without a token is not a denial. It may be truncated, or come from a proxy.
+    // Google and Microsoft never deny a request with a 2xx status, so such an error comes from a proxy.
     if response.status.is_success() || known.is_some_and(|known| known.is_transient) {
         failed.fault = SendFault::Code(tokens::UNAVAILABLE.to_owned());
     }

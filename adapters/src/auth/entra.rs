@@ -3,12 +3,18 @@
 //! Invariant: either every request goes to Microsoft, or every request goes to the origin of `endpoint`. In the second
 //! case that origin is the audience, so Entra ID would reject the token.
 
-use pushrail_model::time::Timestamp;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use pushrail_model::outcome::Cause;
+use pushrail_model::time::{Span, Timestamp};
 use url::Url;
 
+use crate::adapter::SendFault;
 use crate::auth::bearer::{self, AccessToken, BearerAuth, KnownTokenError};
 use crate::http::endpoint;
 use crate::net::{HttpRequest, OutboundNetwork, SendError};
+use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, rule_without_effect};
 use crate::settings::InvalidField;
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
@@ -16,6 +22,22 @@ use crate::spec::{FieldRequirement, FieldSpec};
 
 /// The scope of the access tokens, which is the same in all of Azure's clouds.
 const SCOPE: &str = "https://storage.azure.com/.default";
+
+/// The errors for a missing federated credential. They mean either a wrong setup, or that a new credential has not
+/// reached all of Microsoft's servers yet.
+const FEDERATION_ERRORS: &[&str] = &["AADSTS70025:", "AADSTS700211:", "AADSTS700212:", "AADSTS700213:"];
+/// How long [`FEDERATION_ERRORS`] are retried. A new federated credential takes a few minutes to become active.
+const FEDERATION_RETRY_WINDOW: Duration = Duration::from_secs(5 * 60);
+/// The error code of [`FEDERATION_ERRORS`] while they are retried.
+pub(crate) const PENDING: &str = "federation pending";
+
+/// The rule for [`PENDING`]. Its cause is `Auth`, so that a previous client secret is still tried after a rotation.
+pub(crate) const RULES: &[OutcomeRule] = &[rule_without_effect(
+    RuleCondition::Code(PENDING),
+    OutcomeClass::Transient(Cause::Auth),
+    "Entra ID has no matching federated credential; this is retried for 5 minutes, because a new one takes time to \
+     become active",
+)];
 
 /// One of Azure's clouds.
 pub(crate) struct AzureCloud {
@@ -131,7 +153,7 @@ const KNOWN_ERRORS: &[KnownTokenError] = &[
                the issuer, subject and audience in the setup steps",
     },
     KnownTokenError {
-        patterns: &["AADSTS70025:", "AADSTS700211:", "AADSTS700212:", "AADSTS700213:"],
+        patterns: FEDERATION_ERRORS,
         is_transient: false,
         text: "check that `client_id` has a federated credential with the issuer, subject and audience in the setup \
                steps",
@@ -161,6 +183,8 @@ pub(crate) struct EntraClient {
     id: String,
     auth_method: ClientAuthMethod,
     token_url: Url,
+    /// When the first of the [`FEDERATION_ERRORS`] since the last token occurred.
+    pending_since: Mutex<Option<Timestamp>>,
 }
 
 /// How a client proves its identity.
@@ -231,6 +255,7 @@ impl EntraClient {
             id: id.to_owned(),
             auth_method,
             token_url,
+            pending_since: Mutex::default(),
         }))
     }
 
@@ -264,6 +289,21 @@ impl EntraClient {
             ClientAuthMethod::Secret(secret) => pairs.push(("client_secret", secret.as_str())),
         }
         let request = bearer::build_form_token_request(&self.token_url, &pairs);
-        self.bearer.request_token(request, KNOWN_ERRORS, now).await
+        let mut result = self.bearer.request_token(request, KNOWN_ERRORS, now).await;
+        let mut pending_since = self.pending_since.lock().unwrap_or_else(PoisonError::into_inner);
+        match &mut result {
+            Ok(_) => *pending_since = None,
+            Err(failed) if FEDERATION_ERRORS.iter().any(|code| failed.detail.contains(code)) => {
+                if now
+                    < pending_since
+                        .get_or_insert(now)
+                        .plus(Span::from_duration(FEDERATION_RETRY_WINDOW))
+                {
+                    failed.fault = SendFault::Code(PENDING.to_owned());
+                }
+            }
+            Err(_) => {}
+        }
+        result
     }
 }

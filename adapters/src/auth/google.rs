@@ -223,7 +223,8 @@ impl ServiceAccountKey {
             .append_pair("assertion", &self.sign_jwt(claims, now)?)
             .finish();
         let url = endpoint::parse_http_url(TOKEN_URL).map_err(unsendable_error)?;
-        let (token, lifetime) = oauth::request_token(&self.connections, &url, None, form).await?;
+        let granted = oauth::request_token(&self.connections, &url, None, form).await;
+        let (token, lifetime) = granted.map_err(|failed| failed.error)?;
         Ok((token, lifetime.min(JWT_LIFETIME)))
     }
 

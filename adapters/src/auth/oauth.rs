@@ -1,5 +1,6 @@
 //! Requests OAuth 2.0 access tokens from a provider, and implements the client credentials grant.
 
+use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
-use http::{HeaderMap, HeaderValue, Method};
+use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use serde::Deserialize;
 use serde_json::Value;
 use url::Url;
@@ -18,6 +19,7 @@ use crate::auth::tokens::{self, TokenCache};
 use crate::http::AGENT;
 use crate::http::redact::SecretRedactor;
 use crate::net::{HttpConnectionPool, HttpRequest, OutboundNetwork, SendError, client_certificate};
+use crate::retry_statuses;
 use crate::settings::InvalidField;
 use crate::settings::value_type::ValueType;
 use crate::settings::values::ValidatedConfig;
@@ -86,12 +88,25 @@ struct TokenResponse {
     expires_in: Value,
 }
 
-#[derive(Default, Deserialize)]
-struct TokenErrorResponse {
-    #[serde(default)]
-    error: String,
-    #[serde(default)]
-    error_description: String,
+/// A failed token request.
+pub(crate) struct TokenFailure {
+    pub(crate) error: SendError,
+    /// The status of the response, if there was one.
+    status: Option<StatusCode>,
+}
+
+impl From<SendError> for TokenFailure {
+    fn from(error: SendError) -> Self {
+        Self { error, status: None }
+    }
+}
+
+impl TokenFailure {
+    /// Returns whether the provider may have rejected the way in which the secret was sent. Some providers do so with
+    /// a 2xx status and a body of their own design.
+    fn may_reject_auth_style(&self) -> bool {
+        tokens::is_permanent_rejection(&self.error) || self.status.is_some_and(|status| status.is_success())
+    }
 }
 
 /// Requests a token, and returns its `authorization` header and its lifetime.
@@ -100,7 +115,7 @@ pub(crate) async fn request_token(
     url: &Url,
     proof: Option<HeaderValue>,
     form: String,
-) -> Result<(HeaderValue, Duration), SendError> {
+) -> Result<(HeaderValue, Duration), TokenFailure> {
     let mut headers = HeaderMap::new();
     headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
     headers.insert(ACCEPT, HeaderValue::from_static("application/json"));
@@ -117,18 +132,21 @@ pub(crate) async fn request_token(
         body: Bytes::from(form),
     };
     let response = connections.send(request, RESPONSE_BYTES_MAX).await?;
-    match serde_json::from_slice::<TokenResponse>(&response.excerpt) {
-        Ok(token) if response.status.is_success() => Ok((
-            bearer_header(&token.access_token)?,
-            parse_lifetime(&token.expires_in),
-        )),
-        Ok(_) | Err(_) => {
-            let body = redactor.redact_body(&response.excerpt, response.excerpt_cut);
-            let error: TokenErrorResponse = serde_json::from_slice(&body).unwrap_or_default();
-            let error = format!("{} {}", error.error, error.error_description);
-            Err(tokens::classify_error(response.status, error.trim()))
-        }
+    if response.status.is_success()
+        && let Ok(token) = serde_json::from_slice::<TokenResponse>(&response.excerpt)
+        && !token.access_token.trim().is_empty()
+        && let Ok(header) = bearer_header(&token.access_token)
+    {
+        return Ok((header, parse_lifetime(&token.expires_in)));
     }
+    let body = redactor.redact_body(&response.excerpt, response.excerpt_cut);
+    let body = pushrail_model::json::parse_object(body).unwrap_or_default();
+    let error =
+        ["error", "error_description"].map(|name| body.get(name).and_then(Value::as_str).unwrap_or_default());
+    Err(TokenFailure {
+        error: tokens::classify_error(response.status, error.join(" ").trim()),
+        status: Some(response.status),
+    })
 }
 
 /// Builds the `authorization` header for a token.
@@ -164,6 +182,8 @@ pub(crate) struct OAuthClient {
     /// Whether the client's id and secret are sent in the form body, because the provider does not support HTTP Basic
     /// authentication.
     sends_secret_in_form: AtomicBool,
+    /// The destination's `retry_statuses`, which also apply to the provider's responses.
+    retry_statuses: Vec<RangeInclusive<u16>>,
     connections: HttpConnectionPool,
     tokens: TokenCache<HeaderValue>,
 }
@@ -201,6 +221,8 @@ impl OAuthClient {
             secret: credential.text(CLIENT_SECRET.name).to_owned(),
             form: parameters::build_form_body(settings)?,
             sends_secret_in_form: AtomicBool::new(false),
+            retry_statuses: retry_statuses::parse_status_ranges(settings.text(retry_statuses::FIELD.name))
+                .unwrap_or_default(),
             connections: net.new_http_connection_pool(),
             tokens: TokenCache::default(),
         }))
@@ -245,27 +267,46 @@ impl OAuthClient {
             let id = Serializer::new(String::new())
                 .append_pair("client_id", &self.id)
                 .finish();
-            return request_token(&self.connections, &self.url, None, format!("{}&{id}", self.form)).await;
+            let result =
+                request_token(&self.connections, &self.url, None, format!("{}&{id}", self.form)).await;
+            return result.map_err(|failed| self.apply_retry_statuses(failed));
         }
         let in_form = self.sends_secret_in_form.load(Ordering::Relaxed);
-        let rejected = match self.fetch_token_with_auth_style(in_form).await {
-            Err(failed) if tokens::is_permanent_rejection(&failed) => failed,
-            result => return result,
+        let first = match self.fetch_token_with_auth_style(in_form).await {
+            Err(failed) if failed.may_reject_auth_style() => self.apply_retry_statuses(failed),
+            result => return result.map_err(|failed| failed.error),
         };
-        match self.fetch_token_with_auth_style(!in_form).await {
+        let second = match self.fetch_token_with_auth_style(!in_form).await {
             Ok(token) => {
                 self.sends_secret_in_form.store(!in_form, Ordering::Relaxed);
-                Ok(token)
+                return Ok(token);
             }
-            Err(failed) if tokens::is_permanent_rejection(&failed) => Err(rejected),
-            // The id and secret can be sent in two ways: with HTTP Basic or in the form body. The provider rejected the
-            // first way, and the second failed for another reason, such as a timeout. The credential may still be
-            // valid, because the provider may accept only the second way. So report the second failure.
-            Err(failed) => Err(failed),
-        }
+            Err(failed) => self.apply_retry_statuses(failed),
+        };
+        // The provider may accept the secret only with HTTP Basic, or only in the form body. The failure is therefore
+        // permanent only if both requests were denied.
+        Err(if tokens::is_permanent_rejection(&second) {
+            first
+        } else {
+            second
+        })
     }
 
-    async fn fetch_token_with_auth_style(&self, in_form: bool) -> Result<(HeaderValue, Duration), SendError> {
+    fn apply_retry_statuses(&self, TokenFailure { mut error, status }: TokenFailure) -> SendError {
+        if status.is_some_and(|status| {
+            self.retry_statuses
+                .iter()
+                .any(|range| range.contains(&status.as_u16()))
+        }) {
+            error.fault = SendFault::Code(tokens::UNAVAILABLE.to_owned());
+        }
+        error
+    }
+
+    async fn fetch_token_with_auth_style(
+        &self,
+        in_form: bool,
+    ) -> Result<(HeaderValue, Duration), TokenFailure> {
         let (proof, form) = if in_form {
             let proof = Serializer::new(String::new())
                 .append_pair("client_id", &self.id)
@@ -282,9 +323,9 @@ impl OAuthClient {
         };
         let result = request_token(&self.connections, &self.url, proof, form).await;
         // Mask the client secret, because some providers repeat the request in their error message.
-        result.map_err(|failed| SendError {
-            detail: failed.detail.replace(&self.secret, "***"),
-            ..failed
+        result.map_err(|mut failed| {
+            failed.error.detail = failed.error.detail.replace(&self.secret, "***");
+            failed
         })
     }
 }

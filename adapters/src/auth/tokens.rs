@@ -44,11 +44,17 @@ pub(crate) const RULES: &[OutcomeRule] = &[
 ];
 
 /// Classifies a provider's response that contains no token. `error` is the response's error code, followed by its
-/// description, if any.
+/// description, if any. A 2xx response without an error is not a denial: it may be truncated, or come from a proxy.
 pub(crate) fn classify_error(status: StatusCode, error: &str) -> SendError {
     let is_transient = status.is_server_error()
+        || (status.is_success() && error.is_empty())
         || matches!(status.as_u16(), 408 | 425 | 429)
         || error.split(' ').any(|word| TRANSIENT_ERRORS.contains(&word));
+    let error = if error.is_empty() {
+        "the response contains no access token"
+    } else {
+        error
+    };
     SendError {
         fault: SendFault::Code(if is_transient { UNAVAILABLE } else { REJECTED }.to_owned()),
         detail: format!("the token request failed with {status}: {error}"),

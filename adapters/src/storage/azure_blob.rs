@@ -90,7 +90,13 @@ static SPEC: AdapterSpec = AdapterSpec {
     batch: objects::BATCH,
     rate: 0,
     deduplication: objects::DEDUPLICATION,
-    own_rules: &[upload::RULES, RULES, tokens::RULES, upload::OTHER_412],
+    own_rules: &[
+        upload::RULES,
+        RULES,
+        entra::RULES,
+        tokens::RULES,
+        upload::OTHER_412,
+    ],
 };
 
 /// The rules for Azure's error codes, from

@@ -20,7 +20,7 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::support::{
     MockReceiver, RecordedRequest, ScriptedResponse, destination, listen, read_request, response_bytes,
-    send_sample_event, test_network, test_network_with,
+    sample_event, send_sample_event, test_network, test_network_with,
 };
 
 const PROVIDER: &str = "projects/42/locations/global/workloadIdentityPools/pool/providers/oidc";
@@ -178,7 +178,7 @@ async fn token_failure_is_classified_with_advice() {
             401,
             "invalid_client",
             "AADSTS700213: None.",
-            Permanent,
+            Transient,
             "subject",
         ),
         (
@@ -217,6 +217,48 @@ async fn token_failure_is_classified_with_advice() {
         );
         assert!(reply.observed.detail.contains(advice), "{reply:?}");
         assert_eq!(receiver.requests().len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn federation_error_is_retried_for_five_minutes() {
+    let error = Arc::new(Mutex::new(""));
+    let current = Arc::clone(&error);
+    let receiver = MockReceiver::start(move |_| {
+        let (status, body) = match *current.lock().unwrap() {
+            "" => (200, json!({ "access_token": "access", "expires_in": 0 })),
+            code => (
+                401,
+                json!({ "error": "invalid_client", "error_description": code }),
+            ),
+        };
+        ScriptedResponse::Complete(response_bytes(status, "", body.to_string().as_bytes()))
+    })
+    .await;
+    let link = open_client(
+        "azure_blob",
+        &json!({ "endpoint": receiver.url() }),
+        &test_network(),
+    );
+
+    for (minute, code, expected) in [
+        (0, "AADSTS70025:", Some(Transient)),
+        (4, "AADSTS700211:", Some(Transient)),
+        (6, "AADSTS700213:", Some(Permanent)),
+        (7, "", None),
+        (60, "AADSTS700212:", Some(Transient)),
+        (60, "AADSTS700016:", Some(Permanent)),
+    ] {
+        *error.lock().unwrap() = code;
+        let mut event = sample_event(b"{}");
+        event.now.0 += minute * 60_000_000;
+
+        let class = match classify_result("azure_blob", &link.send(&[event]).await) {
+            Outcome::Delivered => None,
+            Outcome::Failed(failure) => Some(failure.class),
+        };
+
+        assert_eq!(class, expected, "{code}");
     }
 }
 

@@ -145,6 +145,55 @@ async fn token_failure_prevents_send_and_is_reported() {
     assert_eq!((receiver.requests().len(), rejecting.requests().len()), (0, 2));
 }
 
+#[tokio::test]
+async fn only_unlisted_denial_is_permanent() {
+    let token = (200, r#"{"access_token":"token-1"}"#);
+    let denial = (401, "");
+    let [transient, permanent] = [Cause::Server, Cause::Auth].map(Some);
+    for (retry_statuses, to_basic, to_form, expected) in [
+        ("", (200, r#"{"access_token":"token-1"#), denial, transient),
+        ("", (200, r#"{"access_token":""}"#), denial, transient),
+        ("", (200, r#"{"access_token":"token-1\n"}"#), denial, transient),
+        ("", denial, (200, "<html>Maintenance</html>"), transient),
+        ("", (204, ""), denial, transient),
+        (
+            "",
+            (400, r#"{"error":"server_error","error_description":null}"#),
+            denial,
+            transient,
+        ),
+        ("404", (404, ""), denial, transient),
+        ("404", denial, (404, ""), transient),
+        ("401", denial, denial, transient),
+        ("", (404, ""), (404, ""), permanent),
+        ("404", denial, (403, ""), permanent),
+        ("", (200, r#"{"error":"invalid_client"}"#), denial, permanent),
+        ("300-999", denial, token, None),
+        ("", (200, r#"{"errcode":40001}"#), token, None),
+    ] {
+        let receiver = MockReceiver::start_with_status(200, "").await;
+        let provider = MockReceiver::start(move |seen| {
+            let (status, body) = seen.header("authorization").map_or(to_form, |_| to_basic);
+            ScriptedResponse::Complete(response_bytes(status, "", body.as_bytes()))
+        })
+        .await;
+        let settings =
+            json!({ "url": receiver.url(), "token_url": provider.url(), "retry_statuses": retry_statuses });
+        let credential = json!({ "secret": SECRET, "client_id": "pushrail", "client_secret": "hunter2/" });
+        let spec = destination("webhook", &settings.to_string(), &credential.to_string());
+
+        let reply =
+            send_sample_event(&*registry::open_destination_client(&spec, &test_network()).unwrap()).await;
+
+        assert_eq!(
+            failure_cause(&reply),
+            expected,
+            "{to_basic:?} {to_form:?}: {reply:?}"
+        );
+        assert!(!reply.observed.detail.contains("token-1"), "{reply:?}");
+    }
+}
+
 #[test]
 fn token_url_requires_client_id_and_secret() {
     let settings = r#"{"url":"https://example.com","token_url":"https://login.example.com"}"#;

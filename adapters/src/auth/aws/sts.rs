@@ -59,7 +59,9 @@ pub(super) fn parse_temporary_keys(
     now: Timestamp,
 ) -> Option<(Credentials, Duration)> {
     let text = String::from_utf8_lossy(&response.excerpt);
-    let part = |name: &str| xml_element_text(&text, name).filter(|_| response.status.is_success());
+    let part = |name: &str| {
+        xml_element_text(&text, name).filter(|part| response.status.is_success() && !part.is_empty())
+    };
     let id = part("AccessKeyId")?;
     let secret = part("SecretAccessKey")?;
     let token = part("SessionToken")?.to_owned();
@@ -75,9 +77,14 @@ pub(super) fn classify_error(response: &HttpResponse) -> SendError {
     } else {
         response.status
     };
+    let reason = if code.is_empty() {
+        "the response contains no keys"
+    } else {
+        &code
+    };
     SendError {
         detail: format!(
-            "could not assume the IAM role: STS responded to AssumeRole with {}: {code}",
+            "could not assume the IAM role: STS responded to AssumeRole with {}: {reason}",
             response.status
         ),
         ..tokens::classify_error(status, &code)
