@@ -8,6 +8,7 @@ use serde::{Serialize, Serializer};
 use serde_json::value::{RawValue, to_raw_value};
 
 use crate::adapter::OutgoingEvent;
+use crate::settings::path::json_text;
 use crate::settings::selector::FORMAT;
 use crate::settings::value_type::ValueType;
 use crate::spec::{FieldRequirement, FieldSpec};
@@ -43,7 +44,7 @@ impl EventProperties {
     fn from_event(dispatch: &OutgoingEvent<'_>) -> Self {
         let string = |text: &str| to_raw_value(text).ok();
         let body = &dispatch.body;
-        let fields = serde_json::from_slice::<BTreeMap<String, &RawValue>>(body);
+        let fields = serde_json::from_str::<BTreeMap<String, &RawValue>>(json_text(body).unwrap_or_default());
         let fields: Vec<_> = if let Ok(fields) = fields {
             let mut fields = Vec::from_iter(fields);
             // Restore the order that the fields have in the payload. The values are slices of the payload, so sorting
@@ -90,6 +91,7 @@ mod tests {
                 r#"{"a":12345678901234567890.10}"#,
             ),
             (br#"{"z":1,"a":{"y":2,"b":3}}"#, r#"{"z":1,"a":{"y":2,"b":3}}"#),
+            (b"\xef\xbb\xbf{\"a\":1}", r#"{"a":1}"#),
             (b"[1]", r#"{"payload":[1]}"#),
             (b"two \"words\"", r#"{"payload":"two \"words\""}"#),
             (b"", r#"{"payload":""}"#),

@@ -81,8 +81,13 @@ impl<'a> EnvelopePayload<'a> {
         };
         // Order: validate the JSON before replacing its line breaks with spaces. Valid JSON has no raw line breaks
         // inside strings, so the replacement cannot change a value. In invalid JSON, it could alter a string's content.
-        let json = serde_json::from_str::<&RawValue>(text)
-            .and_then(|json| RawValue::from_string(json.get().replace(['\n', '\r'], " ")));
+        let json = serde_json::from_str::<&RawValue>(text).and_then(|json| {
+            if text.contains('\n') || text.contains('\r') {
+                RawValue::from_string(json.get().replace(['\n', '\r'], " "))
+            } else {
+                Ok(json.to_owned())
+            }
+        });
         json.map_or(Self::Text(text), Self::Json)
     }
 
@@ -111,7 +116,8 @@ fn build_envelope<'a>(dispatch: &'a OutgoingEvent<'_>) -> Result<JsonEnvelope<'a
     })
 }
 
-fn is_json_content_type(content_type: &str) -> bool {
+/// Returns whether a content type is JSON, such as `application/json; charset=utf-8` or `application/ld+json`.
+pub(crate) fn is_json_content_type(content_type: &str) -> bool {
     let media_type = content_type.split(';').next().unwrap_or_default();
     let subtype = media_type.trim().rsplit(['/', '+']).next().unwrap_or_default();
     subtype.eq_ignore_ascii_case("json")

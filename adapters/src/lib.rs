@@ -21,6 +21,7 @@ pub mod auth;
 pub mod databases;
 pub mod drivers;
 pub mod fair_share;
+pub mod footprint;
 pub mod http;
 pub mod identity;
 pub mod net;
@@ -45,6 +46,7 @@ pub mod webhooks;
 
 mod cells;
 mod envelope;
+mod json_check;
 mod masked;
 mod quote;
 #[cfg(test)]

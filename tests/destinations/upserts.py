@@ -73,16 +73,18 @@ def bad_events(product: Product, table: Table) -> None:
         {"status": "paid"},
         {"id": None, "status": "paid"},
         {"id": {"$ne": ""}, "status": "paid"},
+        {"id": "a", "status": "sent", "ratio": float("nan")},
     ]
     name, events = one_batch(table, payloads)
     product.settled(name, events)
     # This event conflicts with the row of another key, on the unique column `email`.
     events += publish(product, name, [{"id": "b", "status": "new", "email": "ann"}])
     states = product.settled(name, events)
-    holds([states[event] for event in events] == ["delivered"] + ["dead"] * 5, f"{states}; {product.why(name)}")
+    holds([states[event] for event in events] == ["delivered"] + ["dead"] * 6, f"{states}; {product.why(name)}")
     has_rows(table, [("a", events[0], "paid")])
     found = details(product, name)
     holds(all("`order_id`" in found[event] for event in events[2:5]), f"the column is not named: {found}")
+    holds("not valid JSON" in found[events[5]], f"the invalid JSON is not reported: {found}")
 
 
 def equal_keys(product: Product, table: Table) -> None:

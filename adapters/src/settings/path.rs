@@ -5,6 +5,7 @@
 
 use std::borrow::Cow;
 use std::fmt;
+use std::str::Utf8Error;
 
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
@@ -103,7 +104,6 @@ impl fmt::Display for PayloadPath {
 /// Parses the first step, and returns it with the rest of the path.
 fn parse_step(text: &str) -> Result<(PathStep, &str), &'static str> {
     const BRACKETS: &str = r#"brackets must contain an index or a quoted key, such as `[0]` or `["a.b"]`"#;
-    let index = |digits: &str| (digits.parse().ok()).filter(|index: &usize| index.to_string() == digits);
     if let Some(rest) = text.strip_prefix('.') {
         let (key, rest) = rest.split_at(rest.find(['.', '[']).unwrap_or(rest.len()));
         if key.is_empty() {
@@ -112,7 +112,7 @@ fn parse_step(text: &str) -> Result<(PathStep, &str), &'static str> {
         if key.contains(|next: char| RESERVED.contains(&next) || next.is_whitespace() || next.is_control()) {
             return Err(r#"a key with spaces or special characters must be quoted, such as `["a b"]`"#);
         }
-        let (key, index) = (Some(key.to_owned()), index(key));
+        let (key, index) = (Some(key.to_owned()), parse_index(key));
         return Ok((PathStep { key, index }, rest));
     }
     let inside = text
@@ -128,8 +128,12 @@ fn parse_step(text: &str) -> Result<(PathStep, &str), &'static str> {
         ));
     }
     let (digits, rest) = inside.split_once(']').ok_or(BRACKETS)?;
-    let index = Some(index(digits).ok_or(BRACKETS)?);
+    let index = Some(parse_index(digits).ok_or(BRACKETS)?);
     Ok((PathStep { key: None, index }, rest))
+}
+
+fn parse_index(digits: &str) -> Option<usize> {
+    (digits.parse().ok()).filter(|index: &usize| index.to_string() == digits)
 }
 
 impl<'a> PayloadValue<'a> {
@@ -178,11 +182,25 @@ pub(crate) fn find_all_in_payload<'a, 'p>(
         pending.extend(path.map(|path| (slot, path.steps.as_slice())));
     }
     if !pending.is_empty()
-        && let Ok(json) = str::from_utf8(payload)
+        && let Ok(json) = json_text(payload)
     {
         resolve_pending_paths(json, &pending, &mut found);
     }
     found
+}
+
+/// Returns the text to parse as JSON. A byte order mark is skipped, as RFC 8259 allows.
+pub(crate) fn json_text(payload: &[u8]) -> Result<&str, Utf8Error> {
+    str::from_utf8(payload).map(|text| text.strip_prefix('\u{feff}').unwrap_or(text))
+}
+
+/// Returns the member of an object with this key, or the element of an array if the key is an index.
+pub(super) fn find_child(json: &str, key: String) -> Option<&RawValue> {
+    let step = PathStep {
+        index: parse_index(&key),
+        key: Some(key),
+    };
+    find_children(json, &[(0, &[step])])?.pop()?
 }
 
 /// A path's index in the result, and the steps that remain.
@@ -194,9 +212,7 @@ fn resolve_pending_paths<'a>(
     pending: &[PendingPath<'_>],
     found: &mut [Option<PayloadValue<'a>>],
 ) {
-    let mut deserializer = serde_json::Deserializer::from_str(json);
-    let children = deserializer.deserialize_any(ChildVisitor(pending));
-    let Ok(children) = children.and_then(|children| deserializer.end().map(|()| children)) else {
+    let Some(children) = find_children(json, pending) else {
         return;
     };
     // Group the paths that continue in the same child, so that it is scanned only once.
@@ -217,6 +233,13 @@ fn resolve_pending_paths<'a>(
     for (child, group) in groups {
         resolve_pending_paths(child.get(), &group, found);
     }
+}
+
+/// Returns the child that each path's next step selects, or `None` if `json` is not a valid object or array.
+fn find_children<'a>(json: &'a str, pending: &[PendingPath<'_>]) -> Option<Vec<Option<&'a RawValue>>> {
+    let mut deserializer = serde_json::Deserializer::from_str(json);
+    let children = deserializer.deserialize_any(ChildVisitor(pending)).ok()?;
+    deserializer.end().is_ok().then_some(children)
 }
 
 /// Collects, for each path, the child of an object or array that its next step selects.

@@ -1,11 +1,9 @@
 //! Validates and looks up the event field paths used in settings, such as `payload.customer.id`.
 
-use std::collections::BTreeMap;
-
 use serde_json::Number;
-use serde_json::value::RawValue;
 
 use crate::adapter::OutgoingEvent;
+use crate::settings::path::{find_child, json_text};
 use crate::settings::value_type::TextFormat;
 
 /// The maximum number of steps in a field path. Each step parses a part of the payload again, so the limit bounds the
@@ -36,29 +34,18 @@ pub(crate) fn select_value(dispatch: &OutgoingEvent<'_>, selector: &str) -> Opti
 }
 
 /// Follows a path whose steps are keys or array indexes, escaped as in a JSON pointer.
-fn find_payload_field<'a>(payload: &'a [u8], path: &str) -> Option<&'a RawValue> {
-    let mut field: &RawValue = serde_json::from_slice(payload).ok()?;
+fn find_payload_field<'a>(payload: &'a [u8], path: &str) -> Option<&'a str> {
+    let mut field = json_text(payload).ok()?;
     let mut steps = path.split(['.', '/']);
     for step in steps.by_ref().take(STEPS_MAX) {
-        field = if field.get().starts_with('[') {
-            let elements: Vec<&RawValue> = serde_json::from_str(field.get()).ok()?;
-            let index = step
-                .parse()
-                .ok()
-                .filter(|index: &usize| index.to_string() == step);
-            elements.get(index?).copied()?
-        } else {
-            let mut members: BTreeMap<String, &RawValue> = serde_json::from_str(field.get()).ok()?;
-            members.remove(&step.replace("~1", "/").replace("~0", "~"))?
-        };
+        field = find_child(field, step.replace("~1", "/").replace("~0", "~"))?.get();
     }
     steps.next().is_none().then_some(field)
 }
 
 /// Converts a JSON string or number to text. An integer keeps all its digits. Any other number is parsed as a double
 /// and printed in its shortest form. Returns `None` for other JSON values.
-fn to_id_string(field: &RawValue) -> Option<String> {
-    let json = field.get();
+fn to_id_string(json: &str) -> Option<String> {
     if json.starts_with('"') {
         return serde_json::from_str(json).ok();
     }

@@ -19,6 +19,8 @@ mod kinds;
 mod limits;
 mod malformed_responses;
 mod oauth;
+#[cfg(feature = "default")]
+mod payload_paths;
 mod proxy;
 mod redaction;
 mod setup;
