@@ -20,6 +20,8 @@ use crate::settings::columns::{self, ColumnMapping};
 use crate::settings::path::{PayloadPath, PayloadValue};
 use crate::{envelope, quote};
 
+mod array_literal;
+mod dynamic;
 #[cfg(test)]
 mod fuzz;
 pub(crate) mod number;
@@ -29,6 +31,9 @@ pub(crate) mod time;
 
 /// The maximum length of a type's name in an error message.
 const DECLARED_CHARS_MAX: usize = 64;
+/// Why an event without a field does not fit a required column.
+const MISSING: &str = "it is missing or null; set the field in a transform, allow null in the column, or remove the \
+                       column from `columns` so that its default applies";
 
 /// The types of the columns that store fields of the payload, by their names in the `columns` setting. A column without
 /// an entry is treated as [`ColumnKind::Other`].
@@ -65,6 +70,10 @@ pub(crate) enum ColumnKind {
     Nested,
     /// An array of values of one type.
     List(Box<ColumnType>),
+    /// A PostgreSQL array of values of one kind. A string or `{}` is passed on, as an array in the server's syntax.
+    ArrayLiteral(Box<ColumnKind>),
+    /// Any value, from which the server infers a type.
+    Dynamic,
     /// An object with values of one type.
     Map(Box<ColumnType>),
     /// A type that only the server checks. It receives the value as text.
@@ -140,7 +149,7 @@ pub(crate) fn convert_payload_fields(
                 let needs_sample = column_type.is_required && dispatch.is_test();
                 let found =
                     found.or_else(|| needs_sample.then(|| column_type.kind.sample_value(dispatch))?);
-                let cell = column_type.convert_field(found.as_ref());
+                let cell = column_type.convert_field(found.as_ref(), MISSING);
                 Some(
                     cell.map_err(|reason| type_mismatch_error(column, path, &column_type.declared, &reason))?,
                 )
@@ -188,7 +197,15 @@ pub(crate) fn parse_enum_labels(declared: &str) -> Vec<String> {
         while let Some(next) = rest.next() {
             match next {
                 '\'' if rest.next_if_eq(&'\'').is_none() => break,
-                '\\' => label.extend(rest.next()),
+                '\\' => label.extend(rest.next().map(|escaped| match escaped {
+                    '0' => '\0',
+                    'b' => '\u{8}',
+                    'f' => '\u{c}',
+                    'n' => '\n',
+                    'r' => '\r',
+                    't' => '\t',
+                    other => other,
+                })),
                 next => label.push(next),
             }
         }
@@ -198,18 +215,18 @@ pub(crate) fn parse_enum_labels(declared: &str) -> Vec<String> {
 }
 
 impl ColumnType {
-    /// Converts a field, or explains why it does not fit.
-    fn convert_field(&self, found: Option<&PayloadValue<'_>>) -> Result<CellValue, String> {
+    /// Converts a field, or explains why it does not fit. `missing` is the explanation if a required value is absent.
+    fn convert_field(&self, found: Option<&PayloadValue<'_>>, missing: &str) -> Result<CellValue, String> {
         match found {
             Some(found) => self.kind.convert_field(found),
-            None if self.is_required => Err("it is missing or null".to_owned()),
+            None if self.is_required => Err(missing.to_owned()),
             None => Ok(CellValue::Null),
         }
     }
 
     /// Converts an element of an array or a member of an object to JSON.
     fn convert_element(&self, element: &RawValue) -> Result<String, String> {
-        let cell = self.convert_field(PayloadValue::from_raw(element).as_ref());
+        let cell = self.convert_field(PayloadValue::from_raw(element).as_ref(), "it is null");
         cell.map(CellValue::into_json)
             .map_err(|reason| format!("in an element, {reason}"))
     }
@@ -263,6 +280,13 @@ impl ColumnKind {
                     elements.collect::<Result<Vec<_>, _>>()?.join(",")
                 )))
             }
+            Self::ArrayLiteral(_) if matches!(found, PayloadValue::Text(_) | PayloadValue::Json("{}")) => {
+                as_text()
+            }
+            Self::ArrayLiteral(inner) => {
+                array_literal::from_json(container(&['['], "an array")?, inner).map(CellValue::Text)
+            }
+            Self::Dynamic => Ok(dynamic::convert_field(found)),
             Self::Map(inner) => {
                 let members: BTreeMap<String, &RawValue> =
                     parse_array_or_object(container(&['{'], "an object")?)?;
@@ -291,8 +315,8 @@ impl ColumnKind {
             }
             Self::Uuid => PayloadValue::Text("00000000-0000-0000-0000-000000000000".to_owned()),
             Self::Json | Self::Object | Self::Nested | Self::Map(_) => PayloadValue::Json("{}"),
-            Self::Array | Self::List(_) => PayloadValue::Json("[]"),
-            Self::Other => return None,
+            Self::Array | Self::List(_) | Self::ArrayLiteral(_) => PayloadValue::Json("[]"),
+            Self::Dynamic | Self::Other => return None,
         })
     }
 }

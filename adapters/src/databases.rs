@@ -12,10 +12,15 @@ use crate::adapter::{SendFault, SendResult};
 use crate::net::SendError;
 use crate::send::GRACE;
 
+mod buffers;
 pub mod mongodb;
 pub mod mysql;
 pub mod postgres;
 mod upsert;
+
+/// The explanation of a server's error for a null in a `NOT NULL` column.
+const NULL_REJECTED: &str = "a `NOT NULL` column has no value; allow null in the column, or give it a default and \
+                             leave it out of `columns`";
 
 /// Converts a statement's result to a `SendResult`. A server's error message can quote the event. The message is
 /// therefore stored as the response excerpt, not as the attempt's detail, which must not contain payloads.

@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from decimal import Decimal
 from typing import Any
@@ -48,7 +48,10 @@ GOOD: dict[bytes, dict[str, Any]] = {
     },
     b'{"order":7}': NULLS,
     b"not JSON": NULLS,
+    b'\xef\xbb\xbf{"paid":true}': {**NULLS, "paid": True},
 }
+# Python reads and writes this as JSON, so it is published with that content type. Its error names the setting.
+INVALID = b'{"paid":true,"ratio":NaN}'
 # Payloads that do not fit, and the column that each error must name. Some servers would store these without an error.
 BAD = {
     b'{"order":{"total":1.005}}': "total",
@@ -57,6 +60,7 @@ BAD = {
     b'{"paid":"maybe"}': "paid",
     b'{"placed":"now"}': "placed",
     b'{"due":"2026-02-30"}': "due",
+    INVALID: "columns",
 }
 # How to parse each column's text.
 PARSERS: dict[str, Callable[[str], Any]] = {
@@ -111,6 +115,9 @@ def check(product: Product, target: Target) -> None:
     special_columns(product, target, dialect)
     if isinstance(target, clickhouse.Server):
         hidden_types(product, target)
+        # This needs its own table, because a `JSON` column also stops the server from inferring dates.
+        date = Special("Dynamic", '"2026/01/02"', "2026/01/02", [])
+        special_columns(product, target, replace(dialect, special=[date]))
 
 
 def destination(product: Product, target: Target, table: str, paths: dict[str, str]) -> str:
@@ -200,11 +207,11 @@ def documents(product: Product, server: mongodb.Server) -> None:
     settings = {**server.settings(server.address), "collection": "typed", "fields": fields}
     name = product.destination(server.kind, settings, server.credential())
     bad = {b'{"paid":"maybe"}': "paid", b'{"order":{"total":1e9999}}': "total", b'{"extra":{"\\u0000":1}}': "extra"}
-    events = mixed(product, name, list(GOOD), bad)
+    events = mixed(product, name, list(GOOD), {**bad, INVALID: "fields"})
     found = {document["_id"]: {key: document[key] for key in fields} for document in database.typed.find()}
     found[events[0]]["total"] = found[events[0]]["total"].to_decimal()
     # Without a schema, each field keeps its JSON type.
-    kept: list[dict[str, Any]] = [{"placed": PLACED}, {"total": "-0.50", "note": [1.1]}, {}, {}]
+    kept: list[dict[str, Any]] = [{"placed": PLACED}, {"total": "-0.50", "note": [1.1]}, {}, {}, {}]
     rows = zip(events, GOOD.values(), kept, strict=True)
     holds(found == {event: {**row, **own, "user": "ann"} for event, row, own in rows}, f"the collection has {found}")
     tested(product, name)
@@ -233,6 +240,7 @@ def postgres_dialect(server: postgres.Server) -> Dialect:
         return [json.loads(row) for row in server.query(f"SELECT json_build_array({texts}) FROM {table}").split("\n")]
 
     server.query("CREATE TYPE stage AS ENUM ('new', 'paid'); CREATE DOMAIN price AS numeric(4, 1) CHECK (VALUE > 0)")
+    server.query("CREATE DOMAIN net AS price; CREATE DOMAIN fee AS net; CREATE DOMAIN fees AS fee[]")
     return Dialect(
         create=lambda table, columns: server.query(
             f"SET client_min_messages = warning; DROP TABLE IF EXISTS {table};"
@@ -251,6 +259,13 @@ def postgres_dialect(server: postgres.Server) -> Dialect:
             Special("jsonb", "[1.10]", "[1.10]", ['["\\u0000"]']),
             Special("bytea", '"a\\\\b"', "\\x615c62", []),
             Special("smallint", "true", "1", ["32768"]),
+            Special("fee", "1.5", "1.5", ["1.55"]),
+            Special("fees", "[1.5]", "{1.5}", ["[1.55]"]),
+            Special("text[]", r'["a,\"}\\","NULL",null,"",1]', r'["a,\"}\\","NULL",null,"","1"]', ["1"], "to_json({})"),
+            Special("text[]", '"{a,b}"', "{a,b}", []),
+            Special("numeric(2, 1)[]", "[[1],[2]]", "{{1.0},{2.0}}", ["[1.55]", "[[1],[[2]]]", "[[]]"]),
+            Special("stage[]", "[]", "{}", ['["lost"]']),
+            Special("jsonb[]", '[[1],"a"]', '[[1],"a"]', [], "to_json({})"),
         ],
     )
 
@@ -267,6 +282,9 @@ def mysql_dialect(server: mysql.Server) -> Dialect:
         Special("DATETIME", '"2026-01-01T00:30:59.9+01:00"', "2025-12-31 23:30:59", []),
         Special("VARCHAR(2)", '"äö"', "äö", ['"ab "']),
         Special("ENUM('new', 'it''s')", '"it\'s"', "it's", ["1"]),
+        # All emoji are equal in this collation.
+        Special("ENUM('why?', 'ok 😀') COLLATE utf8mb4_general_ci", '"ok 😀"', "ok 😀", ['"ok 😡"', '"ok ?"']),
+        Special(r"ENUM('a\nb?')", r'"a\nb?"', "a\nb?", []),
         Special("BIT(8)", "true", "1", ["256"], "{} + 0"),
         Special("INT UNSIGNED", "4294967295", "4294967295", ["-1"]),
         Special("FLOAT(4, 1)", "1.5", "1.5", ["1.55"]),
@@ -274,7 +292,7 @@ def mysql_dialect(server: mysql.Server) -> Dialect:
     uuid = "123e4567-e89b-12d3-a456-426614174000"
     return Dialect(
         create=lambda table, columns: server.query(
-            f"DROP TABLE IF EXISTS {table};"
+            f"SET NAMES utf8mb4; DROP TABLE IF EXISTS {table};"
             f"CREATE TABLE {table} (event_id VARCHAR(40) PRIMARY KEY, {columns}) CHARACTER SET utf8mb4;"
             f"GRANT SELECT, INSERT, UPDATE ON {table} TO pushrail"
         ),
@@ -287,6 +305,16 @@ def mysql_dialect(server: mysql.Server) -> Dialect:
 
 def clickhouse_dialect(server: clickhouse.Server) -> Dialect:
     """ClickHouse. Its `JSON` type stores only objects, so `extra` is a string that the query converts."""
+    dynamic = {
+        "17": "Int64 17",
+        "true": "Bool true",
+        "1.5": "Float64 1.5",
+        '"17"': "String 17",
+        "[1,2]": "Array(Int64) [1,2]",
+        "[1,true]": "String [1,true]",
+        "99999999999999.99": "String 99999999999999.99",
+    }
+    with_type = "concat(dynamicType({0}), ' ', toString({0}))"
     return Dialect(
         create=lambda table, columns: server.query(
             f"CREATE OR REPLACE TABLE {table} (event_id String, {columns}) ENGINE = MergeTree ORDER BY event_id"
@@ -309,6 +337,8 @@ def clickhouse_dialect(server: clickhouse.Server) -> Dialect:
             Special("Array(Nullable(UInt8))", "[1,null]", "[1,NULL]", ["[256]"]),
             Special("Map(String, Decimal(4, 1))", '{"a":1.5}', "{'a':1.5}", ['{"a":1.55}']),
             Special("JSON", '{"day":"2026/01/02"}', "2026/01/02", ["[]"], "{}.day"),
+            *(Special("Dynamic", value, stored, [], with_type) for value, stored in dynamic.items()),
+            Special("Variant(Bool, UInt8, String)", "true", "Bool", [], "variantType({})"),
         ],
         nullable="Nullable({})",
         required="{}",

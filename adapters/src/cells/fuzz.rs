@@ -35,7 +35,11 @@ fn accepted_number_keeps_its_value() {
 
 #[test]
 fn converts_any_field_within_limits() {
-    let samples = [r#"["2026-01-02T03:04:05.678+01:00",null]"#, r#"["0001-01-01"]"#];
+    let samples = [
+        r#"["2026-01-02T03:04:05.678+01:00",null]"#,
+        r#"["0001-01-01"]"#,
+        "[[1.5],[2]]",
+    ];
 
     Fuzzer::new(samples)
         .with_memory_limit(1024 * 1024, 200)
@@ -45,8 +49,14 @@ fn converts_any_field_within_limits() {
                 kind: ColumnKind::Time(TimeType::new(TimeFormat::Zoned, 9)),
                 is_required: false,
             };
-            if let Ok(json) = convert_to_json("evt_1", ColumnKind::List(Box::new(element)), text) {
-                assert!(serde_json::from_str::<&RawValue>(&json).is_ok(), "{json}");
+            for kind in [
+                ColumnKind::List(Box::new(element)),
+                ColumnKind::ArrayLiteral(Box::new(ColumnKind::Text(None))),
+                ColumnKind::Dynamic,
+            ] {
+                if let Ok(json) = convert_to_json("evt_1", kind, text) {
+                    assert!(serde_json::from_str::<&RawValue>(&json).is_ok(), "{json}");
+                }
             }
         });
 }

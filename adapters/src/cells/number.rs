@@ -20,6 +20,7 @@ pub(crate) enum NumericType {
 }
 
 /// The number `digits` × 10^`exponent`.
+#[derive(PartialEq, Eq)]
 struct Decimal {
     is_negative: bool,
     /// Invariant: neither the first nor the last digit is 0. Zero has no digits, no sign and the exponent 0.
@@ -98,6 +99,15 @@ impl NumericType {
             Self::Float | Self::Double | Self::Any => Ok(text.to_owned()),
         }
     }
+}
+
+/// Returns whether the text is a number that has the same digits after it was stored as a double.
+pub(super) fn fits_double(text: &str) -> bool {
+    let stored = text
+        .parse::<f64>()
+        .ok()
+        .and_then(|double| Decimal::parse(&format!("{double:e}")));
+    stored.is_some() && stored == Decimal::parse(text)
 }
 
 impl Decimal {

@@ -166,7 +166,11 @@ fn rejects_lossy_value_and_names_column() {
         (decimal_kind(4, 2), "1.005", "it has more than 2 decimal places"),
         (decimal_kind(4, 2), "100", "it is out of range"),
         (ColumnKind::Boolean, "2", "it is not a boolean"),
-        (ColumnKind::Boolean, "null", "it is missing or null"),
+        (
+            ColumnKind::Boolean,
+            "null",
+            "it is missing or null; set the field in a transform",
+        ),
         (
             ColumnKind::Text(Some(2)),
             r#""ab ""#,

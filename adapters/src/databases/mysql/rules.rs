@@ -4,6 +4,7 @@
 use mysql_async::ServerError;
 use pushrail_model::outcome::Cause;
 
+use crate::databases::NULL_REJECTED;
 use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, rule_without_effect, throttle_rule};
 
 pub(super) const DUPLICATE: &str = "1062";
@@ -179,6 +180,7 @@ pub(super) const RULES: &[OutcomeRule] = &[
         DUPLICATE,
         "another event's row has the same value in a unique column",
     ),
+    rejected_rule("1048", NULL_REJECTED),
     rejected_rule("1265", "a value would be truncated to fit its column"),
     rejected_rule("1300", CHARACTERS),
     rejected_rule("1366", CHARACTERS),

@@ -13,6 +13,9 @@ use crate::databases::mysql::server::column_text;
 use crate::quote::mysql_identifier as quoted;
 use crate::settings::columns::{self, ColumnMapping};
 
+/// The errors for a statement that timed out or was cancelled, and that may therefore succeed later.
+const INTERRUPTED: [u16; 4] = [1205, 1317, 1969, 3024];
+
 /// Queries the types. They are never cached, because the server would round without an error after a column changes.
 pub(super) async fn query_column_types(
     client: &mut Conn,
@@ -47,8 +50,14 @@ pub(super) async fn query_column_types(
                 declared = "json".to_owned();
             }
         }
+        let mut kind = parse_column_kind(&declared);
+        if let ColumnKind::Choice(labels) = &mut kind
+            && declared.contains('?')
+        {
+            restore_enum_labels(client, table, column, labels).await?;
+        }
         let column_type = ColumnType {
-            kind: parse_column_kind(&declared),
+            kind,
             declared,
             is_required: column_text(row, "Null") == "NO",
         };
@@ -68,6 +77,38 @@ pub(super) fn to_parameter(cell: CellValue, column_type: Option<&ColumnType>) ->
         Ok(number) if is_bits => Value::UInt(number),
         Ok(_) | Err(_) => Value::Bytes(text.into_bytes()),
     }
+}
+
+/// Restores the characters beyond U+FFFF, such as emoji, which the server shows as `?` in a column's type. The check
+/// cannot be left to the server, because all emoji are equal in some collations, so it would store another label.
+///
+/// A recursive query converts its values to the type of its first row, which turns each index into its label. It reads
+/// no row of the table. If the server cannot run the query, the labels are left unchanged.
+async fn restore_enum_labels(
+    client: &mut Conn,
+    table: &str,
+    column: &str,
+    labels: &mut [String],
+) -> Result<(), Error> {
+    let query = format!(
+        "WITH RECURSIVE pushrail_labels (n, label) AS (\
+         SELECT 0, t.{} FROM (SELECT 1) AS one_row LEFT JOIN {table} AS t ON FALSE \
+         UNION ALL SELECT n + 1, n + 1 FROM pushrail_labels WHERE n < {}) \
+         SELECT label FROM pushrail_labels WHERE n > 0 ORDER BY n",
+        quoted(column),
+        labels.len()
+    );
+    let rows: Vec<Row> = match client.query(query).await {
+        Err(Error::Server(error)) if !INTERRUPTED.contains(&error.code) => return Ok(()),
+        rows => rows?,
+    };
+    for (shown, row) in labels.iter_mut().zip(&rows) {
+        let label = column_text(row, "label");
+        if label.replace(|character: char| character > '\u{ffff}', "?") == *shown {
+            *shown = label;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the table's definition in lower case. It is empty if the user may not read it.

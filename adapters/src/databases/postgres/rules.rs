@@ -4,6 +4,7 @@
 use pushrail_model::outcome::Cause;
 use tokio_postgres::error::DbError;
 
+use crate::databases::NULL_REJECTED;
 use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, RuleEffect, rule_without_effect};
 
 pub(super) const READ_ONLY: &str = "25006";
@@ -79,6 +80,7 @@ pub(super) const RULES: &[OutcomeRule] = &[
         Cause::TooLarge,
         "a value is too long for its column",
     ),
+    permanent_rule(RuleCondition::Code("23502"), Cause::Rejected, NULL_REJECTED),
     permanent_rule(
         RuleCondition::Code("42P01"),
         Cause::Missing,

@@ -10,15 +10,18 @@ use crate::cells::{ColumnKind, ColumnType, ColumnTypes, split_type_name_and_argu
 use crate::net::SendError;
 use crate::settings::columns::{self, ColumnMapping};
 
-/// A query that returns each column's name and type, whether it is `NOT NULL`, and its labels if it is an enum. A
-/// domain is replaced by its base type.
-const QUERY: &str = "SELECT attname::text, \
-     format_type(base.oid, CASE WHEN own.typtype = 'd' THEN own.typtypmod ELSE atttypmod END), \
-     attnotnull OR own.typnotnull, \
-     ARRAY(SELECT enumlabel::text FROM pg_enum WHERE enumtypid = base.oid ORDER BY enumsortorder) \
-     FROM pg_attribute JOIN pg_type own ON own.oid = atttypid \
-     JOIN pg_type base ON base.oid = CASE WHEN own.typtype = 'd' THEN own.typbasetype ELSE own.oid END \
-     WHERE attrelid = to_regclass($1) AND attnum > 0";
+/// A query that replaces each column's domains by their base types, and its arrays by their elements. It returns the
+/// column's name, the remaining type, whether the column is `NOT NULL`, an enum's labels, and the number of arrays.
+const QUERY: &str = "WITH RECURSIVE layers (attname, type_id, modifier, is_required, arrays) AS ( \
+     SELECT attname::text, atttypid, atttypmod, attnotnull, 0::int4 \
+     FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0 \
+     UNION ALL SELECT attname, CASE WHEN typtype = 'd' THEN typbasetype ELSE typelem END, \
+     CASE WHEN typtype = 'd' THEN typtypmod ELSE modifier END, \
+     is_required OR (typnotnull AND arrays = 0), (arrays + (typtype <> 'd')::int4)::int4 \
+     FROM layers JOIN pg_type t ON t.oid = type_id WHERE typtype = 'd' OR typcategory = 'A') \
+     SELECT attname, format_type(type_id, modifier), is_required, \
+     ARRAY(SELECT enumlabel::text FROM pg_enum WHERE enumtypid = type_id ORDER BY enumsortorder), arrays \
+     FROM layers JOIN pg_type t ON t.oid = type_id WHERE typtype <> 'd' AND typcategory <> 'A'";
 /// How PostgreSQL starts the context of an error in a parameter's value. The parameter's number follows.
 const PARAMETER: &str = "unnamed portal parameter $";
 
@@ -37,12 +40,19 @@ pub(super) async fn query_column_types(
         if columns.get(&column).is_some_and(|part| part.path().is_some()) {
             let declared: String = row.try_get(1)?;
             let labels: Vec<String> = row.try_get(3)?;
+            let kind = if labels.is_empty() {
+                parse_column_kind(&declared)
+            } else {
+                ColumnKind::Choice(labels)
+            };
+            let (kind, declared) = match row.try_get::<_, i32>(4)? {
+                0 => (kind, declared),
+                1 => (ColumnKind::ArrayLiteral(Box::new(kind)), format!("{declared}[]")),
+                // An array of a domain over an array has another syntax than an array with two dimensions.
+                _ => (ColumnKind::Other, format!("{declared}[][]")),
+            };
             let column_type = ColumnType {
-                kind: if labels.is_empty() {
-                    parse_column_kind(&declared)
-                } else {
-                    ColumnKind::Choice(labels)
-                },
+                kind,
                 declared,
                 is_required: row.try_get(2)?,
             };
@@ -66,7 +76,7 @@ pub(super) fn rejected_field_error(columns: &ColumnMapping, error: &Error) -> Op
     let (column, part) = columns.iter().nth(index.checked_rem(columns.len())?)?;
     let path = part.path()?;
     Some(SendError {
-        fault: SendFault::Unsendable,
+        fault: SendFault::FieldRejected,
         detail: format!("{path} does not fit the column `{column}`: the server returned error {code}"),
     })
 }

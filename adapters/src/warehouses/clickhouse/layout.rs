@@ -13,6 +13,7 @@ use crate::adapter::OutgoingEvent;
 use crate::cells::{self, ColumnTypes};
 use crate::net::SendError;
 use crate::settings::columns::{self, ColumnMapping, EventPart};
+use crate::warehouses::join_json;
 
 /// How the values of each configured column are written.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,8 +41,8 @@ enum ColumnEncoding {
     Zoned,
     /// A JSON object or array.
     Nested,
-    /// Like `Nested`, but the insert also passes ClickHouse settings that stop a `JSON` column from converting strings
-    /// to dates.
+    /// Like `Nested`, but the insert also passes ClickHouse settings that stop a `JSON` or `Dynamic` column from
+    /// converting strings to dates.
     Json,
 }
 
@@ -158,7 +159,7 @@ impl RowLayout {
             };
             members.push(format!("{}:{value}", Value::from(column.as_str())));
         }
-        Ok(format!("{{{}}}\n", members.join(",")))
+        Ok(join_json("{", members, "}\n"))
     }
 
     fn uses_encoding(&self, encoding: ColumnEncoding) -> bool {
@@ -177,6 +178,11 @@ impl ColumnEncoding {
             (true, "DateTime64") if !column_type.contains("'UTC'") => Self::Micros,
             (true, "Date" | "Date32") => Self::Date,
             (false, "JSON") => Self::Json,
+            _ if part.path().is_some()
+                && ["Dynamic", "JSON"].iter().any(|name| column_type.contains(name)) =>
+            {
+                Self::Json
+            }
             (false, "Map" | "Tuple" | "Array" | "Nested" | "Object") => Self::Nested,
             _ => Self::Text,
         }

@@ -43,7 +43,9 @@ fn parse_column_kind(declared: &str, levels_left: usize) -> (ColumnKind, bool) {
         "Map" => (ColumnKind::Map(element(second)), false),
         "JSON" | "Object" => (ColumnKind::Object, false),
         "Tuple" | "Nested" => (ColumnKind::Nested, false),
-        "Dynamic" | "Variant" => (ColumnKind::Other, false),
+        // The server could read an unquoted number as a date or as the index of a label.
+        "Variant" if inner.contains("Date") || inner.contains("Enum") => (ColumnKind::Other, false),
+        "Dynamic" | "Variant" => (ColumnKind::Dynamic, false),
         _ => (parse_scalar_kind(name, declared), true),
     }
 }
