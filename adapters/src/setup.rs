@@ -19,7 +19,7 @@ use crate::settings::columns::{self, EventPart};
 use crate::settings::upsert_key::UpsertKey;
 use crate::settings::value_type::ValueType;
 use crate::settings::{Credential, InvalidField, Settings, values};
-use crate::spec::{AdapterSpec, FieldSpec};
+use crate::spec::{AdapterSpec, DestinationFamily, FieldSpec};
 
 /// The placeholder for a new user's password. It is a syntax error in every language, so that nobody creates a user
 /// with a publicly known password by accident.
@@ -81,7 +81,7 @@ pub fn generate_steps(draft: DestinationDraft<'_>) -> Result<SetupGuide, Vec<Inv
         principal: draft.principal,
         warnings: Vec::new(),
     };
-    let steps = match spec.kind {
+    let mut steps = match spec.kind {
         "amplitude" => services::amplitude_steps(),
         "azure_blob" => federation::azure_blob_steps(&mut names),
         "bigquery" => tables::bigquery_steps(&mut names),
@@ -102,6 +102,9 @@ pub fn generate_steps(draft: DestinationDraft<'_>) -> Result<SetupGuide, Vec<Inv
         "webhook" => services::webhook_steps(&mut names),
         _ => Vec::new(),
     };
+    if let (DestinationFamily::Storage, Some(first)) = (spec.family, steps.first_mut()) {
+        first.text.push_str(services::object_format_note(&mut names));
+    }
     Ok(SetupGuide {
         steps,
         warnings: names.warnings,

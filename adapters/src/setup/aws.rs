@@ -5,8 +5,10 @@ use crate::setup::{DraftSettingsReader, SetupStep};
 
 /// The audience of the tokens for Amazon.
 const AUDIENCE: &str = "sts.amazonaws.com";
-/// The name of the new role and of its policy, unless the settings name a role.
+/// The name of new roles and policies. At Amazon, the destination type is appended, so that S3 and SQS share neither.
 const NAME: &str = "event-writer";
+/// The placeholder for an unknown account. IAM rejects a policy that contains it.
+pub(super) const ACCOUNT: &str = "<account ID>";
 
 /// Returns the partition in the ARNs of an AWS region.
 pub(super) fn arn_partition(region: &str) -> &'static str {
@@ -54,20 +56,16 @@ pub(super) fn iam_access_steps(
     }
     let user = "Create an IAM user with this policy, and create an access key for that user.";
     let mut steps = match names.setting("role") {
-        None => vec![SetupStep::with_code(user, "json", permissions_policy(allowed))],
+        None => vec![permissions_step(user, allowed)],
         Some(role) => vec![
-            SetupStep::with_code(user, "json", permissions_policy(&[("sts:AssumeRole", role)])),
+            permissions_step(user, &[("sts:AssumeRole", role)]),
             SetupStep::with_code(
                 "Create the role with this trust policy, or add the statement to the role's existing trust policy. \
                  Replace the placeholder with the user's ARN.",
                 "json",
                 user_trust_policy(names.setting("external_id").as_deref()),
             ),
-            SetupStep::with_code(
-                "Attach this permissions policy to the role.",
-                "json",
-                permissions_policy(allowed),
-            ),
+            permissions_step("Attach this permissions policy to the role.", allowed),
         ],
     };
     if names.principal.is_some() {
@@ -165,13 +163,12 @@ fn web_identity_steps(names: &mut DraftSettingsReader<'_>, allowed: &[(&str, Str
         parts.into_iter().find(|part| !part.is_empty())
     };
     let partition = part(1).unwrap_or("aws");
-    let account = part(4);
-    let replace = account.map_or(
-        " Replace the placeholder with the ID of your AWS account.",
-        |_| "",
-    );
-    let account = account.unwrap_or("<account ID>");
-    let role_path = role.split_once(":role/").map_or(NAME, |(_, role_path)| role_path);
+    let account = part(4).unwrap_or(ACCOUNT);
+    let replace = placeholder_note(account);
+    let default_name = format!("{NAME}-{}", names.spec.kind);
+    let role_path = role
+        .split_once(":role/")
+        .map_or(default_name.as_str(), |(_, role_path)| role_path);
     let (path, name) = match role_path.rsplit_once('/') {
         Some((path, name)) => (
             format!(" --path {}", shell_argument(&format!("/{path}/"))),
@@ -213,11 +210,7 @@ fn web_identity_steps(names: &mut DraftSettingsReader<'_>, allowed: &[(&str, Str
      {sub}: {subject}}}}}}}]}}"#
             ),
         ),
-        SetupStep::with_code(
-            "Save this permissions policy as `policy.json`.",
-            "json",
-            permissions_policy(allowed),
-        ),
+        permissions_step("Save this permissions policy as `policy.json`.", allowed),
         SetupStep::with_code(
             "Create the role. The first command prints the ARN to enter as `role`.",
             "sh",
@@ -225,19 +218,29 @@ fn web_identity_steps(names: &mut DraftSettingsReader<'_>, allowed: &[(&str, Str
                 "aws iam create-role --role-name {name}{path} \\\n  \
                  --assume-role-policy-document file://trust.json --query Role.Arn --output text &&\n\
                  aws iam put-role-policy --role-name {name} \\\n  \
-                 --policy-name {NAME} --policy-document file://policy.json"
+                 --policy-name {default_name} --policy-document file://policy.json"
             ),
         ),
     ]
 }
 
-fn permissions_policy(allowed: &[(&str, String)]) -> String {
+fn permissions_step(text: &str, allowed: &[(&str, String)]) -> SetupStep {
     let statements = allowed.iter().map(|(action, resource)| {
         let resource = json_string(resource);
         format!(r#"  {{"Effect": "Allow", "Action": "{action}", "Resource": {resource}}}"#)
     });
     let statements = statements.collect::<Vec<_>>().join(",\n");
-    format!("{{\"Version\": \"2012-10-17\", \"Statement\": [\n{statements}]}}")
+    let policy = format!("{{\"Version\": \"2012-10-17\", \"Statement\": [\n{statements}]}}");
+    SetupStep::with_code(format!("{text}{}", placeholder_note(&policy)), "json", policy)
+}
+
+/// Returns the sentence to add to a step if its code contains [`ACCOUNT`].
+fn placeholder_note(code: &str) -> &'static str {
+    if code.contains(ACCOUNT) {
+        " Replace the placeholder with the ID of your AWS account."
+    } else {
+        ""
+    }
 }
 
 /// Returns the policy that lets an IAM user assume a role.

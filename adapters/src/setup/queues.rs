@@ -49,9 +49,15 @@ pub(super) fn kafka_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep>
              file empty.",
         ),
         SetupStep::with_code(
-            format!("Create the topic.{note}"),
+            format!(
+                "Create the topic.{note} Keep `LogAppendTime`: without it, retention counts from the event's own \
+                 time, so Kafka may delete an old or replayed event within minutes."
+            ),
             "sh",
-            format!("kafka-topics.sh {connection} --create --topic {topic} --partitions 12"),
+            format!(
+                "kafka-topics.sh {connection} --create --topic {topic} --partitions 12 \
+                 --config message.timestamp.type=LogAppendTime"
+            ),
         ),
         account,
         SetupStep::with_code(
@@ -95,7 +101,8 @@ pub(super) fn nats_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> 
         SetupStep::with_code(
             format!(
                 "Create a stream for the subjects that the destination publishes to. In a NATS cluster, add \
-                 `--replicas 3`.{note}"
+                 `--replicas 3`. Keep the default retention policy, because an `interest` stream discards the \
+                 messages for which it has no consumer.{note}"
             ),
             "sh",
             format!(
@@ -217,12 +224,12 @@ pub(super) fn sqs_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
         }
         None => SetupStep::with_code(
             "Create a standard queue, or a FIFO queue if order matters. Either command prints the queue's URL. The \
-             policy in the next step must name the same queue.",
+             permissions policy below must name the same queue.",
             "sh",
             format!("{}\n{}", command("events"), command("events.fifo")),
         ),
     };
-    let (account, name) = queue.unwrap_or(("123456789012", "events"));
+    let (account, name) = queue.unwrap_or((aws::ACCOUNT, "events"));
     let region = region.as_deref().unwrap_or("*");
     let arn = format!("arn:{}:sqs:{region}:{account}:{name}", aws::arn_partition(region));
     let mut steps = vec![create];

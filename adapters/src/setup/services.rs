@@ -68,6 +68,18 @@ pub(super) fn cloudevents_steps() -> Vec<SetupStep> {
     ))]
 }
 
+/// Returns the advice for an object store that writes `ndjson.gz`, or an empty string.
+pub(super) fn object_format_note(names: &mut DraftSettingsReader<'_>) -> &'static str {
+    let is_gzip = names
+        .setting_or("format", "ndjson.gz")
+        .eq_ignore_ascii_case("ndjson.gz");
+    if !is_gzip || names.setting_or("objects", "").eq_ignore_ascii_case("event") {
+        return "";
+    }
+    " If you will query the objects with DuckDB, set `format` to `ndjson` or `parquet`. With `ndjson.gz`, one payload \
+     with half an emoji (an unpaired surrogate) fails the query."
+}
+
 pub(super) fn s3_steps(names: &mut DraftSettingsReader<'_>) -> Vec<SetupStep> {
     let partition = aws::arn_partition(&names.setting_or("region", ""));
     let bucket = names.setting_or("bucket", "acme-events");
