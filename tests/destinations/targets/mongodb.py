@@ -49,7 +49,7 @@ class ReplicaSet:
         self.root = self.client(username="root", password=self.password)
 
     def client(self, **options: Any) -> MongoClient[dict[str, Any]]:
-        return MongoClient("127.0.0.1", self.port, directConnection=True, serverSelectionTimeoutMS=500, **options)
+        return MongoClient("127.0.0.1", self.port, directConnection=True, **options)
 
     def up(self) -> None:
         options = {
