@@ -520,6 +520,9 @@ type CountDeadLettersRequest struct {
 	Cause Cause `query:"cause" json:"-"`
 	// The number of equal time intervals into which the counts are divided, up to 60. Defaults to 48.
 	Parts int64 `query:"parts" json:"-"`
+	// Includes only events whose type matches this pattern, such as `order.*`, or one of several separated by
+	// commas.
+	EventType string `query:"event_type" json:"-"`
 	// The `next_page_token` of the previous response. Omit it in the first call.
 	PageToken string `query:"page_token" json:"-"`
 	// The read consistency. By default, the client reads its own writes.
@@ -561,6 +564,9 @@ type CountReplayRequest struct {
 	// If true, the replay runs the destination's current transform instead of resending the payload that was sent
 	// before.
 	Retransform bool `query:"retransform" json:"-"`
+	// Includes only events whose type matches this pattern, such as `order.*`, or one of several separated by
+	// commas.
+	EventType string `query:"event_type" json:"-"`
 	// The `next_page_token` of the previous response. Omit it in the first call.
 	PageToken string `query:"page_token" json:"-"`
 	// The read consistency. By default, the client reads its own writes.
@@ -861,6 +867,8 @@ type DeadLetterJob struct {
 	Ended *time.Time `json:"ended"`
 	// Who cancelled the job. Empty if it was not cancelled, or if the caller is unknown.
 	EndedBy string `json:"ended_by"`
+	// The patterns of the event types that the job covers, separated by commas. Empty if it covers all types.
+	EventType string `json:"event_type"`
 	// For a replay of a time range, whether it includes only deliveries that failed permanently, and skips
 	// successful ones.
 	FailedOnly bool `json:"failed_only"`
@@ -871,8 +879,8 @@ type DeadLetterJob struct {
 	// The results of the deliveries that the job sent. Unset for a job that discards dead letters, and for a job
 	// that started before the cluster used data format 3.
 	Outcome *JobOutcome `json:"outcome"`
-	// The number of deliveries that the job skipped, because their cause of failure did not match `cause` or they
-	// were not eligible to be sent again.
+	// The number of deliveries that the job skipped, because they did not match `cause` or `event_type`, or were
+	// not eligible to be sent again.
 	Passed int64 `json:"passed"`
 	// For a replay to all of a tenant's destinations, the ID of the destination that the job is processing. Empty
 	// before the job reaches the first destination and after it finishes the last.
@@ -1414,6 +1422,7 @@ const (
 // - `disable_warning`: A destination is about to be disabled.
 // - `recovered`: A destination has recovered.
 // - `dead_letters_expiring`: A destination's dead letters are about to expire.
+// - `disabled`: The destination has been disabled.
 type EmailTopic string
 
 // The values of EmailTopic.
@@ -1422,6 +1431,7 @@ const (
 	EmailTopicDisableWarning      EmailTopic = "disable_warning"
 	EmailTopicRecovered           EmailTopic = "recovered"
 	EmailTopicDeadLettersExpiring EmailTopic = "dead_letters_expiring"
+	EmailTopicDisabled            EmailTopic = "disabled"
 )
 
 // A stored event.
@@ -2082,6 +2092,9 @@ const (
 type ImportEventTypesRequest struct {
 	// If true, the response shows what would change, and nothing is saved.
 	DryRun bool `query:"dry_run" json:"-"`
+	// If true, a webhook is named after the constant that its schema has in a field such as `type`, instead of
+	// after its key. A webhook keeps its key if it has no such constant, or shares it with another webhook.
+	NamesFromSchema bool `query:"names_from_schema" json:"-"`
 	// A JSON or YAML document of up to 32 MiB. It is either an OpenAPI document with `webhooks` or `x-webhooks`,
 	// or a list of event types in the form that `List` returns.
 	Document []byte `body:"raw" json:"-"`
@@ -2117,6 +2130,8 @@ type ImportedEventType struct {
 	EventType string `json:"event_type"`
 	// What the import does with the type.
 	Outcome ImportOutcome `json:"outcome"`
+	// A warning about the type's name, for example that its schema gives it another one. Empty if there is none.
+	Warning *string `json:"warning"`
 	// Why the type is skipped. Empty for other outcomes.
 	Why *string `json:"why"`
 }
@@ -2305,7 +2320,7 @@ type ListAttemptsRequest struct {
 	Cause Cause `query:"cause" json:"-"`
 	// Filters by the status code of the response. 0 matches any status.
 	Status int64 `query:"status" json:"-"`
-	// Filters by event type.
+	// Filters by event type. Accepts a pattern such as `order.*`, or several separated by commas.
 	EventType string `query:"event_type" json:"-"`
 	// The maximum number of attempts to return, up to 1,000. Defaults to 50.
 	PageSize int64 `query:"page_size" json:"-"`
@@ -2437,7 +2452,7 @@ type ListDeadLettersRequest struct {
 	Cause Cause `query:"cause" json:"-"`
 	// Filters by the status code of the last attempt's response. 0 matches any status.
 	Status int64 `query:"status" json:"-"`
-	// Filters by event type.
+	// Filters by event type. Accepts a pattern such as `order.*`, or several separated by commas.
 	EventType string `query:"event_type" json:"-"`
 	// Returns only deliveries that became dead letters at or after this time.
 	Since time.Time `query:"since" json:"-"`
@@ -2473,7 +2488,7 @@ type ListDeliveriesRequest struct {
 	Destination string `query:"destination" json:"-"`
 	// Filters by state.
 	State DeliveryState `query:"state" json:"-"`
-	// Filters by event type.
+	// Filters by event type. Accepts a pattern such as `order.*`, or several separated by commas.
 	EventType string `query:"event_type" json:"-"`
 	// Returns only deliveries of events that were accepted at or after this time.
 	Since time.Time `query:"since" json:"-"`
@@ -2982,6 +2997,11 @@ type NextStepHeld struct {
 
 // The delivery is waiting for earlier events with the same ordering key.
 type NextStepWaiting struct {
+	// The ID of that event's delivery (`dlv_…`), if it is a dead letter. The destination's `hold_behind_dead`
+	// then holds this delivery until the dead letter is replayed, is discarded or expires. Empty otherwise.
+	DeadLetter *string `json:"dead_letter"`
+	// When that dead letter expires. Unset if `dead_letter` is empty.
+	DeadLetterKeptUntil *time.Time `json:"dead_letter_kept_until"`
 	// The ID of the earliest event that the delivery is waiting for.
 	Event string `json:"event"`
 	// When that event's next attempt is due. Unset unless one is scheduled for a future time.
@@ -3376,6 +3396,10 @@ type ReplayDeliveriesRequest struct {
 	// The destination's ID. If empty, the job works through all destinations one at a time, and skips those that
 	// are paused or disabled when it reaches them.
 	Destination string `json:"destination,omitempty"`
+	// Includes only events whose type matches this pattern, such as `order.*`, or one of several separated by
+	// commas. Requires data format 4. Over gRPC, nodes of versions before 0.3.0 ignore this field and include all
+	// types.
+	EventType string `json:"event_type,omitempty"`
 	// If true, only deliveries that failed permanently are included, and successful ones are skipped.
 	FailedOnly bool `json:"failed_only,omitempty"`
 	// The job's maximum rate in events per second, up to 2,500. Defaults to 100.
@@ -3722,8 +3746,14 @@ type RotateCredentialRequest struct {
 	Tenant      string `path:"tenant" json:"-"`
 	Destination string `path:"destination" json:"-"`
 	// The new credential, as a JSON object of up to 16 KiB. If you omit a field that Pushrail can generate, such
-	// as a signing secret, it gets a new value. Other omitted fields keep their values.
+	// as a signing secret, it gets a new value, unless you set `keep_secret`. Other omitted fields keep their
+	// values.
 	Credential map[string]any `json:"credential,omitempty"`
+	// Whether to keep the signing secret instead of generating a new one, for example when you renew a client
+	// certificate. `credential` must then not contain `secret`, and the response does not contain it. Previous
+	// signing secrets expire as planned, unless `overlap` is zero. Needs data format 4. Ignored for destination
+	// types that have no signing secret.
+	KeepSecret bool `json:"keep_secret,omitempty"`
 	// How long the previous credential remains valid, up to 7 days. Defaults to 24 hours. ZeroDuration invalidates
 	// all previous credentials immediately. A plain 0 leaves the field unset, unlike ZeroDuration.
 	Overlap Duration `json:"overlap,omitempty"`
@@ -3956,6 +3986,10 @@ type StartDeadLetterJobRequest struct {
 	Destination string `path:"destination" json:"-"`
 	// If set, the job covers only dead letters whose last attempt failed with this cause.
 	Cause Cause `json:"cause,omitempty"`
+	// Includes only events whose type matches this pattern, such as `order.*`, or one of several separated by
+	// commas. Requires data format 4. Over gRPC, nodes of versions before 0.3.0 ignore this field and include all
+	// types.
+	EventType string `json:"event_type,omitempty"`
 	// Whether to replay or discard the dead letters.
 	Kind DeadLetterJobKind `json:"kind,omitempty"`
 	// The job's maximum rate in events per second, up to 2,500. If 0, the job runs as fast as the destination

@@ -828,7 +828,7 @@ Whether an email has been sent.
 """
 
 
-EmailTopic: TypeAlias = Literal["failing", "disable_warning", "recovered", "dead_letters_expiring"]
+EmailTopic: TypeAlias = Literal["failing", "disable_warning", "recovered", "dead_letters_expiring", "disabled"]
 """
 What an email reports.
 
@@ -836,6 +836,7 @@ What an email reports.
 - `disable_warning`: A destination is about to be disabled.
 - `recovered`: A destination has recovered.
 - `dead_letters_expiring`: A destination's dead letters are about to expire.
+- `disabled`: The destination has been disabled.
 """
 
 
@@ -1359,6 +1360,10 @@ class ImportedEventType(TypedDict):
     """
     What the import does with the type.
     """
+    warning: str | None
+    """
+    A warning about the type's name, for example that its schema gives it another one. Empty if there is none.
+    """
     why: str | None
     """
     Why the type is skipped. Empty for other outcomes.
@@ -1756,6 +1761,14 @@ class NextStepWaiting(TypedDict):
     The delivery is waiting for earlier events with the same ordering key.
     """
 
+    dead_letter: str | None
+    """
+    The ID of that event's delivery (`dlv_…`), if it is a dead letter. The destination's `hold_behind_dead` then holds this delivery until the dead letter is replayed, is discarded or expires. Empty otherwise.
+    """
+    dead_letter_kept_until: str | None
+    """
+    When that dead letter expires. Unset if `dead_letter` is empty.
+    """
     event: str
     """
     The ID of the earliest event that the delivery is waiting for.
@@ -2280,6 +2293,10 @@ class ReplayDeliveriesRequest(TypedDict):
     """
     The destination's ID. If empty, the job works through all destinations one at a time, and skips those that are paused or disabled when it reaches them.
     """
+    event_type: NotRequired[str]
+    """
+    Includes only events whose type matches this pattern, such as `order.*`, or one of several separated by commas. Requires data format 4. Over gRPC, nodes of versions before 0.3.0 ignore this field and include all types.
+    """
     failed_only: NotRequired[bool]
     """
     If true, only deliveries that failed permanently are included, and successful ones are skipped.
@@ -2589,7 +2606,11 @@ class RotateCredentialRequest(TypedDict):
 
     credential: NotRequired[dict[str, Any]]
     """
-    The new credential, as a JSON object of up to 16 KiB. If you omit a field that Pushrail can generate, such as a signing secret, it gets a new value. Other omitted fields keep their values.
+    The new credential, as a JSON object of up to 16 KiB. If you omit a field that Pushrail can generate, such as a signing secret, it gets a new value, unless you set `keep_secret`. Other omitted fields keep their values.
+    """
+    keep_secret: NotRequired[bool]
+    """
+    Whether to keep the signing secret instead of generating a new one, for example when you renew a client certificate. `credential` must then not contain `secret`, and the response does not contain it. Previous signing secrets expire as planned, unless `overlap` is zero. Needs data format 4. Ignored for destination types that have no signing secret.
     """
     overlap: NotRequired[str]
     """
@@ -2892,6 +2913,10 @@ class StartDeadLetterJobRequest(TypedDict):
     cause: NotRequired[Cause]
     """
     If set, the job covers only dead letters whose last attempt failed with this cause.
+    """
+    event_type: NotRequired[str]
+    """
+    Includes only events whose type matches this pattern, such as `order.*`, or one of several separated by commas. Requires data format 4. Over gRPC, nodes of versions before 0.3.0 ignore this field and include all types.
     """
     kind: NotRequired[DeadLetterJobKind]
     """
@@ -3719,6 +3744,10 @@ class DeadLettersStartJobArguments(TypedDict):
     """
     If set, the job covers only dead letters whose last attempt failed with this cause.
     """
+    event_type: NotRequired[str]
+    """
+    Includes only events whose type matches this pattern, such as `order.*`, or one of several separated by commas. Requires data format 4. Over gRPC, nodes of versions before 0.3.0 ignore this field and include all types.
+    """
     kind: NotRequired[DeadLetterJobKind]
     """
     Whether to replay or discard the dead letters.
@@ -3793,6 +3822,10 @@ class DeliveriesReplayArguments(TypedDict):
     destination: NotRequired[str | int | UUID]
     """
     The destination's ID. If empty, the job works through all destinations one at a time, and skips those that are paused or disabled when it reaches them.
+    """
+    event_type: NotRequired[str]
+    """
+    Includes only events whose type matches this pattern, such as `order.*`, or one of several separated by commas. Requires data format 4. Over gRPC, nodes of versions before 0.3.0 ignore this field and include all types.
     """
     failed_only: NotRequired[bool]
     """
@@ -3900,7 +3933,11 @@ class DestinationsResumeArguments(TypedDict):
 class DestinationsRotateCredentialArguments(TypedDict):
     credential: NotRequired[dict[str, Any]]
     """
-    The new credential, as a JSON object of up to 16 KiB. If you omit a field that Pushrail can generate, such as a signing secret, it gets a new value. Other omitted fields keep their values.
+    The new credential, as a JSON object of up to 16 KiB. If you omit a field that Pushrail can generate, such as a signing secret, it gets a new value, unless you set `keep_secret`. Other omitted fields keep their values.
+    """
+    keep_secret: NotRequired[bool]
+    """
+    Whether to keep the signing secret instead of generating a new one, for example when you renew a client certificate. `credential` must then not contain `secret`, and the response does not contain it. Previous signing secrets expire as planned, unless `overlap` is zero. Needs data format 4. Ignored for destination types that have no signing secret.
     """
     overlap: NotRequired[str | timedelta]
     """
@@ -4001,6 +4038,10 @@ class EventTypesImportArguments(TypedDict):
     dry_run: NotRequired[bool]
     """
     If true, the response shows what would change, and nothing is saved.
+    """
+    names_from_schema: NotRequired[bool]
+    """
+    If true, a webhook is named after the constant that its schema has in a field such as `type`, instead of after its key. A webhook keeps its key if it has no such constant, or shares it with another webhook.
     """
     document: dict[str, Any] | str | bytes
     """
@@ -4905,6 +4946,10 @@ class DeadLetterJob(TypedDict):
     """
     Who cancelled the job. Empty if it was not cancelled, or if the caller is unknown.
     """
+    event_type: str
+    """
+    The patterns of the event types that the job covers, separated by commas. Empty if it covers all types.
+    """
     failed_only: bool
     """
     For a replay of a time range, whether it includes only deliveries that failed permanently, and skips successful ones.
@@ -4923,7 +4968,7 @@ class DeadLetterJob(TypedDict):
     """
     passed: int
     """
-    The number of deliveries that the job skipped, because their cause of failure did not match `cause` or they were not eligible to be sent again.
+    The number of deliveries that the job skipped, because they did not match `cause` or `event_type`, or were not eligible to be sent again.
     """
     present_destination: str
     """
@@ -6345,7 +6390,7 @@ class AttemptsListArguments(TypedDict):
     """
     event_type: NotRequired[str]
     """
-    Filters by event type.
+    Filters by event type. Accepts a pattern such as `order.*`, or several separated by commas.
     """
     page_size: NotRequired[int]
     """
@@ -6425,6 +6470,10 @@ class DeadLettersCountArguments(TypedDict):
     """
     The number of equal time intervals into which the counts are divided, up to 60. Defaults to 48.
     """
+    event_type: NotRequired[str]
+    """
+    Includes only events whose type matches this pattern, such as `order.*`, or one of several separated by commas.
+    """
     page_token: NotRequired[str]
     """
     The `next_page_token` of the previous response. Omit it in the first call.
@@ -6460,7 +6509,7 @@ class DeadLettersListArguments(TypedDict):
     """
     event_type: NotRequired[str]
     """
-    Filters by event type.
+    Filters by event type. Accepts a pattern such as `order.*`, or several separated by commas.
     """
     since: NotRequired[str | datetime]
     """
@@ -6552,6 +6601,10 @@ class DeliveriesCountReplayArguments(TypedDict):
     """
     If true, the replay runs the destination's current transform instead of resending the payload that was sent before.
     """
+    event_type: NotRequired[str]
+    """
+    Includes only events whose type matches this pattern, such as `order.*`, or one of several separated by commas.
+    """
     page_token: NotRequired[str]
     """
     The `next_page_token` of the previous response. Omit it in the first call.
@@ -6571,7 +6624,7 @@ class DeliveriesListArguments(TypedDict):
     """
     event_type: NotRequired[str]
     """
-    Filters by event type.
+    Filters by event type. Accepts a pattern such as `order.*`, or several separated by commas.
     """
     since: NotRequired[str | datetime]
     """

@@ -2402,6 +2402,8 @@ export interface components {
             ended: string | null;
             /** @description Who cancelled the job. Empty if it was not cancelled, or if the caller is unknown. */
             ended_by: string;
+            /** @description The patterns of the event types that the job covers, separated by commas. Empty if it covers all types. */
+            event_type: string;
             /** @description For a replay of a time range, whether it includes only deliveries that failed permanently, and skips successful ones. */
             failed_only: boolean;
             /** @description The job's ID (`job_…`), which is unique within the tenant. */
@@ -2410,7 +2412,7 @@ export interface components {
             kind: components["schemas"]["DeadLetterJobKind"] | null;
             /** @description The results of the deliveries that the job sent. Unset for a job that discards dead letters, and for a job that started before the cluster used data format 3. */
             outcome: components["schemas"]["JobOutcome"] | null;
-            /** @description The number of deliveries that the job skipped, because their cause of failure did not match `cause` or they were not eligible to be sent again. */
+            /** @description The number of deliveries that the job skipped, because they did not match `cause` or `event_type`, or were not eligible to be sent again. */
             passed: number;
             /** @description For a replay to all of a tenant's destinations, the ID of the destination that the job is processing. Empty before the job reaches the first destination and after it finishes the last. */
             present_destination: string;
@@ -2791,9 +2793,10 @@ export interface components {
          *     - `disable_warning`: A destination is about to be disabled.
          *     - `recovered`: A destination has recovered.
          *     - `dead_letters_expiring`: A destination's dead letters are about to expire.
+         *     - `disabled`: The destination has been disabled.
          * @enum {string}
          */
-        EmailTopic: "failing" | "disable_warning" | "recovered" | "dead_letters_expiring";
+        EmailTopic: "failing" | "disable_warning" | "recovered" | "dead_letters_expiring" | "disabled";
         /** @description A stored event. */
         Event: {
             /** @description When the event was accepted. */
@@ -3264,6 +3267,8 @@ export interface components {
             event_type: string;
             /** @description What the import does with the type. */
             outcome: components["schemas"]["ImportOutcome"] | null;
+            /** @description A warning about the type's name, for example that its schema gives it another one. Empty if there is none. */
+            warning: string | null;
             /** @description Why the type is skipped. Empty for other outcomes. */
             why: string | null;
         };
@@ -3785,6 +3790,10 @@ export interface components {
         };
         /** @description The delivery is waiting for earlier events with the same ordering key. */
         NextStep_Waiting: {
+            /** @description The ID of that event's delivery (`dlv_…`), if it is a dead letter. The destination's `hold_behind_dead` then holds this delivery until the dead letter is replayed, is discarded or expires. Empty otherwise. */
+            dead_letter: string | null;
+            /** @description When that dead letter expires. Unset if `dead_letter` is empty. */
+            dead_letter_kept_until: string | null;
             /** @description The ID of the earliest event that the delivery is waiting for. */
             event: string;
             /** @description When that event's next attempt is due. Unset unless one is scheduled for a future time. */
@@ -4187,6 +4196,11 @@ export interface components {
              * @example orders
              */
             destination?: string;
+            /**
+             * @description Includes only events whose type matches this pattern, such as `order.*`, or one of several separated by commas. Requires data format 4. Over gRPC, nodes of versions before 0.3.0 ignore this field and include all types.
+             * @example order.paid
+             */
+            event_type?: string;
             /** @description If true, only deliveries that failed permanently are included, and successful ones are skipped. */
             failed_only?: boolean;
             /** @description The job's maximum rate in events per second, up to 2,500. Defaults to 100. */
@@ -4474,8 +4488,10 @@ export interface components {
         Role: "admin" | "operator" | "tenant" | "publisher" | "reader" | "backend" | "metrics" | "backup";
         /** @description The request of `Destinations.RotateCredential`. */
         RotateCredentialRequest: {
-            /** @description The new credential, as a JSON object of up to 16 KiB. If you omit a field that Pushrail can generate, such as a signing secret, it gets a new value. Other omitted fields keep their values. */
+            /** @description The new credential, as a JSON object of up to 16 KiB. If you omit a field that Pushrail can generate, such as a signing secret, it gets a new value, unless you set `keep_secret`. Other omitted fields keep their values. */
             credential?: Record<string, unknown>;
+            /** @description Whether to keep the signing secret instead of generating a new one, for example when you renew a client certificate. `credential` must then not contain `secret`, and the response does not contain it. Previous signing secrets expire as planned, unless `overlap` is zero. Needs data format 4. Ignored for destination types that have no signing secret. */
+            keep_secret?: boolean;
             /**
              * @description How long the previous credential remains valid, up to 7 days. Defaults to 24 hours. Zero invalidates all previous credentials immediately.
              * @example 1.5s
@@ -4693,6 +4709,11 @@ export interface components {
         StartDeadLetterJobRequest: {
             /** @description If set, the job covers only dead letters whose last attempt failed with this cause. */
             cause?: components["schemas"]["Cause"];
+            /**
+             * @description Includes only events whose type matches this pattern, such as `order.*`, or one of several separated by commas. Requires data format 4. Over gRPC, nodes of versions before 0.3.0 ignore this field and include all types.
+             * @example order.paid
+             */
+            event_type?: string;
             /** @description Whether to replay or discard the dead letters. */
             kind?: components["schemas"]["DeadLetterJobKind"];
             /** @description The job's maximum rate in events per second, up to 2,500. If 0, the job runs as fast as the destination allows. */
@@ -6151,6 +6172,8 @@ export interface operations {
             query?: {
                 /** @description If true, the response shows what would change, and nothing is saved. */
                 dry_run?: boolean;
+                /** @description If true, a webhook is named after the constant that its schema has in a field such as `type`, instead of after its key. A webhook keeps its key if it has no such constant, or shares it with another webhook. */
+                names_from_schema?: boolean;
             };
             header?: never;
             path?: never;
@@ -6930,7 +6953,7 @@ export interface operations {
                 cause?: components["schemas"]["Cause"];
                 /** @description Filters by the status code of the response. 0 matches any status. */
                 status?: number;
-                /** @description Filters by event type. */
+                /** @description Filters by event type. Accepts a pattern such as `order.*`, or several separated by commas. */
                 event_type?: string;
                 /** @description The maximum number of attempts to return, up to 1,000. Defaults to 50. */
                 page_size?: number;
@@ -7058,7 +7081,7 @@ export interface operations {
                 cause?: components["schemas"]["Cause"];
                 /** @description Filters by the status code of the last attempt's response. 0 matches any status. */
                 status?: number;
-                /** @description Filters by event type. */
+                /** @description Filters by event type. Accepts a pattern such as `order.*`, or several separated by commas. */
                 event_type?: string;
                 /** @description Returns only deliveries that became dead letters at or after this time. */
                 since?: string;
@@ -7223,7 +7246,7 @@ export interface operations {
                 destination?: string;
                 /** @description Filters by state. */
                 state?: components["schemas"]["DeliveryState"];
-                /** @description Filters by event type. */
+                /** @description Filters by event type. Accepts a pattern such as `order.*`, or several separated by commas. */
                 event_type?: string;
                 /** @description Returns only deliveries of events that were accepted at or after this time. */
                 since?: string;
@@ -7285,6 +7308,8 @@ export interface operations {
                 refilter?: boolean;
                 /** @description If true, the replay runs the destination's current transform instead of resending the payload that was sent before. */
                 retransform?: boolean;
+                /** @description Includes only events whose type matches this pattern, such as `order.*`, or one of several separated by commas. */
+                event_type?: string;
                 /** @description The `next_page_token` of the previous response. Omit it in the first call. */
                 page_token?: string;
                 /** @description The read consistency. Defaults to `local`. */
@@ -7686,6 +7711,8 @@ export interface operations {
                 cause?: components["schemas"]["Cause"];
                 /** @description The number of equal time intervals into which the counts are divided, up to 60. Defaults to 48. */
                 parts?: number;
+                /** @description Includes only events whose type matches this pattern, such as `order.*`, or one of several separated by commas. */
+                event_type?: string;
                 /** @description The `next_page_token` of the previous response. Omit it in the first call. */
                 page_token?: string;
                 /** @description The read consistency. Defaults to `local`. */
