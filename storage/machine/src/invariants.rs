@@ -28,7 +28,7 @@ use pushrail_model::time::Timestamp;
 use crate::keys::{
     AssignmentKey, AttemptByTenantKey, AttemptKey, AttemptsByRecordKey, DeadLetterExpiryKey, DeadLetterKey,
     DestinationCountsKey, DueKey, EventCursorKey, EventKey, IdempotencyExpiryKey, IdempotencyRecordKey,
-    RecordOrderKey, RetainedEventKey, SessionBatchKey, SessionKey, ShardCountKey, TableKey,
+    RecordOrderKey, RetainedEventKey, SessionBatchKey, SessionKey, ShardCountKey, TableKey, WaitingKey,
 };
 use crate::retention;
 use crate::store::{KeyRange, StoreError, StoreReader};
@@ -125,6 +125,7 @@ impl InvariantChecker {
         targets: &DestinationShards,
     ) -> Result<(), StoreError> {
         let mut due = BTreeSet::new();
+        let mut waiting = BTreeSet::new();
         let mut letters = BTreeSet::new();
         let mut expiries = BTreeSet::new();
         let mut counts: BTreeMap<DestinationCountsKey, DestinationCounts> = BTreeMap::new();
@@ -151,6 +152,11 @@ impl InvariantChecker {
                 is_cancelled || delivery.filtering != FilteringState::Excluded,
                 || format!("the delivery {key:?} is excluded by filtering, but was not cancelled"),
             );
+            waiting.extend(
+                delivery
+                    .waiting_since
+                    .map(|at| WaitingKey::new(queue, at, key.seq)),
+            );
             match delivery.state {
                 DeliveryState::Scheduled { due: at } => {
                     due.insert(DueKey::new(queue, at, key.seq));
@@ -172,6 +178,7 @@ impl InvariantChecker {
             self.check_delivery_attempt_list(read, &key, &delivery)?;
         }
         self.expect_same_keys("due rows", &due, &all_keys::<DueKey>(read)?);
+        self.expect_same_keys("waiting rows", &waiting, &all_keys::<WaitingKey>(read)?);
         self.expect_same_keys(
             "dead letters",
             &letters,

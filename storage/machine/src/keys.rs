@@ -209,6 +209,10 @@ key!(
     }
 );
 key!(
+    /// Indexes scheduled deliveries by `waiting_since`.
+    Waiting, WaitingKey { shard: ShardId, tenant: TenantNo, destination: DestinationNo, since: Timestamp, seq: EventSeq }
+);
+key!(
     /// A dead letter.
     DeadLetters, DeadLetterKey {
         partition: Partition,

@@ -16,7 +16,7 @@ use pushrail_model::verdict::DeathReason;
 use crate::attempts;
 use crate::context::{ApplyContext, DestinationContext};
 use crate::job_outcome;
-use crate::keys::{CauseCountKey, DeadLetterKey, DueKey, TableKey};
+use crate::keys::{CauseCountKey, DeadLetterKey, DueKey, TableKey, WaitingKey};
 use crate::ordering;
 use crate::store::StoreError;
 use crate::tables::{self, corrupt_row_error};
@@ -37,7 +37,7 @@ pub(crate) fn create_delivery(
         Some(group) => join_ordering_group(context, target, key, group)?,
         None => false,
     };
-    let delivery = Delivery {
+    let mut delivery = Delivery {
         destination_index: index,
         state: DeliveryState::Scheduled {
             due: if waits { NEVER } else { due },
@@ -45,6 +45,7 @@ pub(crate) fn create_delivery(
         run: Run(1),
         attempts_made: 0,
         first_due: due,
+        waiting_since: None,
         held_before: target.held,
         retries_max: 0,
         marks: Vec::new(),
@@ -56,6 +57,9 @@ pub(crate) fn create_delivery(
         filtering: FilteringState::AsPublished,
         tracked_by: None,
     };
+    if waits {
+        record_wait_start(context, &mut delivery);
+    }
     working_keys::update_ref_count(context, key, &delivery, false)?;
     enter_state(context, target, key, &delivery);
     tables::put(context.txn, key, &delivery);
@@ -82,6 +86,7 @@ pub(crate) fn schedule_next_attempt(
     mut delivery: Delivery,
     mut due: Timestamp,
 ) -> Result<(), StoreError> {
+    record_wait_start(context, &mut delivery);
     if delivery.state == (DeliveryState::Scheduled { due: NEVER }) {
         delivery.first_due = std::mem::replace(&mut due, NEVER);
     }
@@ -100,6 +105,7 @@ pub(crate) fn move_to_dead_letters(
     let died = context.now;
     leave_state(context, target, key, &delivery)?;
     delivery.state = DeliveryState::Dead { at: died, reason };
+    delivery.waiting_since = None;
     job_outcome::record_state_change(context, key, &mut delivery)?;
     enter_state(context, target, key, &delivery);
     tables::put(context.txn, key, &delivery);
@@ -180,6 +186,9 @@ fn transition_to(
     state: DeliveryState,
 ) -> Result<(), StoreError> {
     leave_state(context, target, key, &delivery)?;
+    if !matches!(state, DeliveryState::Scheduled { .. }) {
+        delivery.waiting_since = None;
+    }
     let was_open = std::mem::replace(&mut delivery.state, state).is_open();
     job_outcome::record_state_change(context, key, &mut delivery)?;
     working_keys::update_ref_count(context, key, &delivery, was_open)?;
@@ -214,6 +223,7 @@ pub(crate) fn advance_ordering_group(
         return Ok(());
     }
     leave_state(context, target, &next, &waiting)?;
+    record_wait_start(context, &mut waiting);
     waiting.first_due = waiting.first_due.max(context.now);
     waiting.held_before = target.held;
     waiting.state = DeliveryState::Scheduled {
@@ -251,6 +261,10 @@ pub(crate) fn start_new_run(
     delivery.run = Run(delivery.run.0 + 1);
     delivery.attempts_made = 0;
     delivery.first_due = context.now;
+    delivery.waiting_since = None;
+    if waits {
+        record_wait_start(context, &mut delivery);
+    }
     delivery.held_before = target.held;
     delivery.retries_max = 0;
     enter_state(context, target, key, &delivery);
@@ -294,12 +308,20 @@ fn join_ordering_group(
         return Ok(true);
     }
     leave_state(context, target, &first_key, &first)?;
+    record_wait_start(context, &mut first);
     // Keep the retry delay. Otherwise each replayed event would use up one of this delivery's retries.
     first.first_due = due;
     first.state = DeliveryState::Scheduled { due: NEVER };
     enter_state(context, target, &first_key, &first);
     tables::put(context.txn, &first_key, &first);
     Ok(false)
+}
+
+/// Saves the start of a delivery's wait, before its due time or its retry window moves.
+fn record_wait_start(context: &ApplyContext<'_, '_>, delivery: &mut Delivery) {
+    if context.format >= FORMAT_V4 {
+        delivery.waiting_since.get_or_insert(delivery.first_due);
+    }
 }
 
 fn enter_state(
@@ -313,6 +335,9 @@ fn enter_state(
         .increment_state_count(target.queue.shard, key, delivery.state);
     if let DeliveryState::Scheduled { due } = delivery.state {
         tables::put_empty_row(context.txn, &DueKey::new(target.queue, due, key.seq));
+        if let Some(since) = delivery.waiting_since {
+            tables::put_empty_row(context.txn, &WaitingKey::new(target.queue, since, key.seq));
+        }
         context.hint_delivery_due(target.queue, due, key.seq);
     }
 }
@@ -329,6 +354,9 @@ fn leave_state(
     match delivery.state {
         DeliveryState::Scheduled { due } => {
             tables::delete(context.txn, &DueKey::new(target.queue, due, key.seq));
+            if let Some(since) = delivery.waiting_since {
+                tables::delete(context.txn, &WaitingKey::new(target.queue, since, key.seq));
+            }
         }
         DeliveryState::Dead { at, .. } => {
             let letter = DeadLetterKey::for_delivery(key, at);

@@ -97,11 +97,14 @@ pub enum Table {
     /// partition, tenant, seq → the key that decrypts a private event. The row exists while the event has an open
     /// delivery.
     WorkingKeys,
+    /// shard, tenant, destination, start of the wait, seq → nothing. From data format 4 on, this indexes the scheduled
+    /// deliveries whose due time does not show how long they have waited.
+    Waiting,
 }
 
 impl Table {
     /// All tables, in order.
-    pub const ALL: [Self; 40] = [
+    pub const ALL: [Self; 41] = [
         Self::Meta,
         Self::Tenants,
         Self::TenantNames,
@@ -142,6 +145,7 @@ impl Table {
         Self::AttemptsByRecord,
         Self::Transformed,
         Self::WorkingKeys,
+        Self::Waiting,
     ];
 
     /// Returns the offset of the event's position in the keys, if the table's rows expire with their event. A store

@@ -46,7 +46,7 @@ use crate::keys::{
     AssignmentKey, AttemptByTenantKey, AttemptKey, ChangeByTimeKey, ChangeKey, DeadLetterExpiryKey,
     DeadLetterKey, DestinationKey, DueKey, EventIndexKey, FailedAttemptKey, IdempotencyExpiryKey, JobKey,
     OrderingGroupKey, PreviousRouteKey, ReplayKey, RequestExpiryKey, RouteKey, RunningJobKey,
-    SortedDeadLetterKey, TableKey, TenantKey,
+    SortedDeadLetterKey, TableKey, TenantKey, WaitingKey,
 };
 use crate::store::{KeyRange, StoreError, StoreReader, Table};
 use crate::txn::Txn;
@@ -83,6 +83,7 @@ rows! {
 impl MarkerKey for IdempotencyExpiryKey {}
 impl MarkerKey for RequestExpiryKey {}
 impl MarkerKey for DueKey {}
+impl MarkerKey for WaitingKey {}
 impl MarkerKey for OrderingGroupKey {}
 impl MarkerKey for SortedDeadLetterKey {}
 impl MarkerKey for DeadLetterExpiryKey {}

@@ -122,6 +122,9 @@ pub struct Delivery {
     /// When the first attempt of this run was due. The retry window starts here. While the delivery waits for an
     /// earlier event, this is the earliest time at which it can become due.
     pub first_due: Timestamp,
+    /// When this run began to wait. From data format 4 on, it is set once a scheduled delivery has waited for a retry
+    /// or for an earlier event. Until then, the due time is the start of the wait.
+    pub waiting_since: Option<Timestamp>,
     /// The total time that the destination had already spent paused or disabled when this run started. Subtracting it
     /// from the destination's current total gives the time by which this run's retry window is extended.
     pub held_before: Span,

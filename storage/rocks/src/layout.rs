@@ -168,6 +168,7 @@ pub(crate) fn family_and_prefix(table: Table) -> (TableFamily, u8) {
         Table::AttemptsByRecord => (TableFamily::Attempts, 70),
         Table::Transformed => (TableFamily::Events, 71),
         Table::WorkingKeys => (TableFamily::Queue, 72),
+        Table::Waiting => (TableFamily::Queue, 73),
     }
 }
 

@@ -18,8 +18,6 @@ const BREAKER_FAILURES: usize = 20;
 const OVERLAP_MAX: u64 = 20;
 /// A little more than the documented period over which health is rated.
 const HEALTH_PERIOD: u64 = 17 * MINUTE;
-/// Health looks only at a sample of a longer queue.
-const HEALTH_SAMPLE: usize = 32;
 
 pub(crate) fn check_order(model: &Model, report: &mut Report) {
     let requests = model.new_requests();
@@ -201,18 +199,13 @@ pub(crate) fn check_health(model: &Model, report: &mut Report, health: &Health) 
     {
         report.check(Rule::UnhealthyIfAllExpired, is_unhealthy, health);
     }
-    if let Some(oldest) = model
-        .events_in(State::Waiting)
-        .min_by_key(|event| wait_start(model, event))
-    {
+    if let Some(oldest) = model.events_in(State::Waiting).min_by_key(|event| event.since) {
         let (rule, limit) = if model.is_paused {
             (Rule::UnhealthyAfterLongPause, HOUR)
         } else {
             (Rule::UnhealthyAfterLongWait, 5 * MINUTE)
         };
-        if model.now > wait_start(model, oldest) + limit
-            && model.events_in(State::Waiting).count() <= HEALTH_SAMPLE
-        {
+        if model.now > oldest.since + limit {
             report.require(rule, is_unhealthy, (oldest, health));
             report.mark_exercised(rule, health.failures == 0);
         }
@@ -227,17 +220,6 @@ pub(crate) fn check_health(model: &Model, report: &mut Report, health: &Health) 
     {
         report.check(Rule::HealthyIfWorking, is_healthy, health);
     }
-}
-
-/// Returns the latest time from which health may count an event's wait. The count may restart when the event becomes
-/// the next of its key. If the event gives way to a replayed one, it may restart when its retry is due.
-fn wait_start(model: &Model, event: &Event) -> u64 {
-    let earlier = model.events.iter().filter(|earlier| earlier.precedes(event));
-    let restarts = earlier.map(|earlier| {
-        let gave_way = earlier.queued_round > event.queued_round;
-        earlier.since + if gave_way { RETRY_WAIT_MAX } else { 0 }
-    });
-    restarts.fold(event.since, u64::max)
 }
 
 pub(crate) fn check_pace(model: &Model, report: &mut Report) {

@@ -23,6 +23,7 @@ message!(
         run,
         attempts_made,
         first_due,
+        waiting_since,
         held_before,
         retries_max,
         marks,

@@ -13,7 +13,7 @@ use crate::keys::{
     AttemptByTenantKey, AttemptKey, CauseCountKey, ChangeByTimeKey, ChangeKey, DeadLetterExpiryKey,
     DeadLetterKey, DueKey, EventKey, FailedAttemptKey, FailureGroup, IdempotencyExpiryKey,
     IdempotencyRecordKey, JobKey, MinuteCountsKey, OrderingGroupKey, RequestExpiryKey, RequestKey,
-    RunningJobKey,
+    RunningJobKey, WaitingKey,
 };
 
 impl OrderingGroupKey {
@@ -149,6 +149,18 @@ impl DueKey {
             shard: self.shard,
             tenant: self.tenant,
             destination: self.destination,
+        }
+    }
+}
+
+impl WaitingKey {
+    pub(crate) fn new(queue: QueueKey, since: Timestamp, seq: EventSeq) -> Self {
+        Self {
+            shard: queue.shard,
+            tenant: queue.tenant,
+            destination: queue.destination,
+            since,
+            seq,
         }
     }
 }

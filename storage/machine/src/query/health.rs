@@ -92,7 +92,7 @@ fn read_all_inputs(
             // Scanning an empty queue would be slow, because the scan would pass all the deletion markers (tombstones)
             // of its former rows.
             if counts.scheduled > 0 && !inputs.disabled && !destination.is_removed() {
-                let waits = waiting::sample(read, queue, counts.scheduled, now)?;
+                let waits = waiting::read_waits(read, queue, counts.scheduled, now)?;
                 inputs.waited = waits.longest;
                 inputs.blocked =
                     destination.spec.hold_behind_dead && counts.dead > 0 && waits.behind.is_some();

@@ -196,6 +196,7 @@ fn time_behind_earlier_event_counts_as_waiting() {
     machine.time = machine.time.plus(Span::HOUR);
 
     record_attempt(&mut machine, first, Outcome::Delivered, Verdict::Settle);
+    assert_eq!(inputs(&machine).evaluate().0, Health::Degraded);
     retry_in_an_hour(&mut machine, second);
     deliver_one(&mut machine);
 

@@ -396,6 +396,7 @@ fn table_encoding_is_stable_and_round_trips() {
         ("ordered-", machine_with_blocked_event()),
         ("second-", format_v2_machine()),
         ("private-", machine_with_private_events()),
+        ("waiting-", alerts::machine_with_waiting_event()),
     ];
     let mut written = BTreeSet::new();
     for (prefix, machine) in &machines {

@@ -1,7 +1,7 @@
-//! Finds how long a destination's deliveries have waited. A queue is sorted by the next attempt, not by age, so a long
-//! queue is sampled at the places where its oldest deliveries collect.
+//! Finds how long a destination's deliveries have waited. The oldest one is first in either the `Due` table or the
+//! `Waiting` table. The latter is empty before data format 4, so the result is then only an estimate.
 
-use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 
 use pushrail_model::delivery::NEVER;
 use pushrail_model::health::WAIT_MAX;
@@ -9,19 +9,15 @@ use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{EventId, EventSeq};
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::keys::{DueKey, prefix};
+use crate::keys::{WaitingKey, prefix};
 use crate::query::due;
-use crate::store::{Direction, KeyRange, StoreError, StoreReader};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::{self, events};
 
-/// The number of deliveries that are read at each place. Each may cost a read from disk.
+/// The number of deliveries that are read at each end of a queue. Each may cost a read from disk.
 const SAMPLE_ROWS: usize = 8;
-/// A queue of up to this many deliveries is read completely, which costs no more than a sample.
-const SHORT_QUEUE_ROWS: usize = 32;
-/// The number of queue entries that are searched for the oldest events. They are adjacent, so this is cheap.
-const SEARCHED_ROWS: usize = 256;
 
-/// How long the sampled deliveries have waited.
+/// How long a destination's deliveries have waited.
 #[derive(Default)]
 pub(super) struct Waits {
     /// How long the first delivery in the queue has been due.
@@ -48,71 +44,42 @@ impl Waits {
     }
 }
 
-/// Samples a queue of `scheduled` deliveries: its head, the oldest events near it, the next retries, the retries with
-/// the longest backoff, and the oldest deliveries that wait for an earlier event.
-pub(super) fn sample(
+/// Returns the waits in a queue of `scheduled` deliveries.
+pub(super) fn read_waits(
     read: &dyn StoreReader,
     queue: QueueKey,
     scheduled: u64,
     now: Timestamp,
 ) -> Result<Waits, StoreError> {
     let scheduled = usize::try_from(scheduled).unwrap_or(usize::MAX);
-    let list_from =
-        |due, count: usize| due::list_after(read, queue, (due, EventSeq::ZERO), NEVER, count.min(scheduled));
-    let mut front = list_from(Timestamp::ZERO, SEARCHED_ROWS)?;
-    let mut rows = BTreeSet::new();
-    if scheduled <= SHORT_QUEUE_ROWS {
-        rows.extend(front);
-    } else {
-        rows.extend(front.iter().take(SAMPLE_ROWS));
-        front.sort_unstable_by_key(|(_, seq)| *seq);
-        rows.extend(front.iter().take(SAMPLE_ROWS));
-        rows.extend(list_from(now, SAMPLE_ROWS)?);
-        rows.extend(last_due_within_day(read, queue, now)?);
-        rows.extend(list_from(NEVER, SAMPLE_ROWS)?);
-    }
+    let list_from = |due| {
+        due::list_after(
+            read,
+            queue,
+            (due, EventSeq::ZERO),
+            NEVER,
+            SAMPLE_ROWS.min(scheduled),
+        )
+    };
+    let mut rows = list_from(Timestamp::ZERO)?;
     let mut waits = Waits::default();
-    let mut retried_with_key = BTreeSet::new();
+    if scheduled > SAMPLE_ROWS {
+        rows.extend(list_from(NEVER)?);
+        let range = KeyRange::prefix(&prefix(&[&queue.shard, &queue.tenant, &queue.destination]));
+        tables::scan_keys(read, range, |oldest: WaitingKey| {
+            waits.longest = now.since(oldest.since);
+            Ok(ControlFlow::Break(()))
+        })?;
+    }
     for (due, seq) in rows {
         let delivery = tables::get(read, &due::delivery_key(queue, seq))?;
         let Some(delivery) = delivery else { continue };
-        if delivery.order_group.is_some() && delivery.run.0 == 1 && delivery.attempts_made > 0 {
-            retried_with_key.insert(seq);
-        }
-        let waited = now.since(delivery.first_due);
+        let waited = now.since(delivery.waiting_since.unwrap_or(delivery.first_due));
         waits.overdue = waits.overdue.max(now.since(due));
         waits.longest = waits.longest.max(waited);
         if due == NEVER {
             waits.behind = waits.behind.max(Some((waited, seq)));
         }
     }
-    // `first_due` leaves out the time behind earlier events. Events are large, so read only the oldest one.
-    let partition = queue.shard.partition();
-    if let Some(seq) = retried_with_key.pop_first()
-        && let Some(event) = events::get(read, queue.tenant, EventId { partition, seq })?
-    {
-        let deliver_at = event.new.details.deliver_at.unwrap_or(event.accepted);
-        waits.longest = waits.longest.max(now.since(deliver_at.max(event.accepted)));
-    }
     Ok(waits)
-}
-
-/// Returns the last deliveries that are due within a day. Later ones were usually scheduled by their publisher.
-fn last_due_within_day(
-    read: &dyn StoreReader,
-    queue: QueueKey,
-    now: Timestamp,
-) -> Result<Vec<(Timestamp, EventSeq)>, StoreError> {
-    let position = |due: Timestamp| prefix(&[&queue.shard, &queue.tenant, &queue.destination, &due]);
-    let range = KeyRange {
-        start: position(now),
-        end: Some(position(now.plus(Span::DAY))),
-        direction: Direction::Descending,
-    };
-    let mut rows = Vec::new();
-    tables::scan_keys(read, range, |key: DueKey| {
-        rows.push((key.due, key.seq));
-        Ok(tables::continue_if(rows.len() < SAMPLE_ROWS))
-    })?;
-    Ok(rows)
 }

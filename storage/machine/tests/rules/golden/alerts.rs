@@ -9,7 +9,16 @@ use pushrail_model::outcome::Cause;
 
 use super::{assert_golden, command_name, single_command_batch};
 use crate::alerts::{alerts_after, lose_one, passed_test};
-use crate::health::machine_in_format;
+use crate::health::{machine_in_format, publish_with};
+use crate::test_machine::TestMachine;
+
+pub(super) fn machine_with_waiting_event() -> TestMachine {
+    let mut machine = machine_in_format(FORMAT_V4);
+    for _ in 0..2 {
+        publish_with(&mut machine, |event| event.details.ordering_key = "a".into());
+    }
+    machine
+}
 
 #[test]
 fn alert_encoding_is_stable() {
