@@ -116,7 +116,8 @@ async fn restored_cluster_retries_email_only_after_resume() {
     let options = smtp.cluster_options().with_nodes(1);
     let mut env = TestEnv::start(options.clone()).await;
     fs::write(smtp.path("password"), "outdated").unwrap();
-    env.create_webhook("acme", "hook", ResponseScript::always(404))
+    let hook = env
+        .create_webhook("acme", "hook", ResponseScript::always(404))
         .await;
     let live = CliTerminal::new(&mut env);
     live.run_ok("pushrail contacts set late@acme.example");
@@ -141,6 +142,13 @@ async fn restored_cluster_retries_email_only_after_resume() {
 
     // The server defers the first attempt that logs in.
     smtp.wait_for("are failing", 1).await;
+
+    env.receiver.set_script(&hook.path, ResponseScript::always(410));
+    terminal.publish("{}");
+    smtp.wait_for("hook has been disabled", 1).await;
+    terminal
+        .wait_for_output("pushrail emails list --state sent", "disabled")
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

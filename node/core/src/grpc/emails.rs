@@ -110,7 +110,8 @@ fn email_to_proto(stored: &StoredEmail) -> v1::Email {
         ..
     } = &stored.email;
     let topic = match content.topic {
-        EmailTopic::Failing | EmailTopic::Disabled => v1::EmailTopic::Failing,
+        EmailTopic::Failing => v1::EmailTopic::Failing,
+        EmailTopic::Disabled => v1::EmailTopic::Disabled,
         EmailTopic::DisableWarning => v1::EmailTopic::DisableWarning,
         EmailTopic::Recovered => v1::EmailTopic::Recovered,
         EmailTopic::DeadLettersExpiring => v1::EmailTopic::DeadLettersExpiring,
