@@ -53,8 +53,8 @@ pub(crate) fn with_advice(
     })
 }
 
-fn contains_field(fields: &[FieldSpec], wanted: &FieldSpec) -> bool {
-    fields.iter().any(|field| field.name == wanted.name)
+fn contains_field(fields: &[FieldSpec], requested: &FieldSpec) -> bool {
+    fields.iter().any(|field| field.name == requested.name)
 }
 
 struct AdvisingClient {

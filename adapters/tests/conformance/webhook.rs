@@ -211,7 +211,8 @@ async fn reuses_connection_after_error_status() {
     assert_eq!(link.probe().await.observed.status, Some(404));
 
     let connections: Vec<usize> = receiver.requests().iter().map(|seen| seen.connection).collect();
-    assert_eq!(connections, [0, 0, 0, 0, 0, 0]);
+    // Only three consecutive server errors replace the connection.
+    assert_eq!(connections, [0, 0, 0, 1, 1, 1]);
 }
 
 #[tokio::test]
