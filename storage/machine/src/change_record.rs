@@ -157,6 +157,7 @@ fn serialize_object_state(state: &ObjectState) -> JsonObjectWriter {
             taken,
             passed,
             window,
+            event_type,
             retransform,
         } => {
             object.add_string("kind", &enum_name::<proto::JobKind>(kind.to_field(), "JOB_KIND_"));
@@ -172,6 +173,9 @@ fn serialize_object_state(state: &ObjectState) -> JsonObjectWriter {
             object.add_number("passed", *passed);
             if *retransform {
                 object.add_string("retransform", "true");
+            }
+            if let Some(patterns) = event_type {
+                object.add_string("event_type", &patterns.to_string());
             }
             if let Some(window) = window {
                 object.add_string("since", &format_timestamp(window.since));

@@ -120,6 +120,7 @@ fn job_snapshot(job: &Job) -> ObjectState {
         taken: job.taken,
         passed: job.passed,
         window: job.window,
+        event_type: job.event_type.clone(),
         retransform: job.retransform,
     }
 }

@@ -167,6 +167,8 @@ pub enum ObjectState {
         passed: u64,
         /// The time range whose events the job replays, or `None` for any other kind of job.
         window: Option<JobWindow>,
+        /// If set, the job covers only events whose type matches.
+        event_type: Option<Patterns>,
         /// Whether replayed deliveries run their destination's current transform instead of reusing the stored output
         /// of an earlier transform.
         retransform: bool,

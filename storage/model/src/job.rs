@@ -3,6 +3,7 @@
 use crate::change::Actor;
 use crate::ids::{DestinationNo, EventSeq, JobNo};
 use crate::outcome::Cause;
+use crate::route::Patterns;
 use crate::time::Timestamp;
 
 /// What a job does with its deliveries.
@@ -235,4 +236,6 @@ pub struct Job {
     /// The number of deliveries that a replay of a time range skips because their events are private, counted when the
     /// job started.
     pub private_skipped: u64,
+    /// If set, the job covers only events whose type matches.
+    pub event_type: Option<Patterns>,
 }

@@ -120,6 +120,7 @@ impl WireMessage for ObjectState {
                     taken,
                     passed,
                     window,
+                    event_type,
                     retransform,
                 } => Kind::Job(proto::JobObject {
                     kind: kind.to_field(),
@@ -129,6 +130,7 @@ impl WireMessage for ObjectState {
                     taken: *taken,
                     passed: *passed,
                     window: window.to_field(),
+                    event_type: event_type.to_field(),
                     retransform: *retransform,
                 }),
                 Self::EventType(registered) => Kind::EventType(registered.to_wire()),
@@ -172,6 +174,7 @@ impl WireMessage for ObjectState {
                 taken: job.taken,
                 passed: job.passed,
                 window: WireField::from_field(job.window, "window")?,
+                event_type: WireField::from_field(job.event_type, "event type")?,
             },
             Kind::EventType(registered) => Self::EventType(WireMessage::from_wire(registered)?),
             Kind::Portal(settings) => Self::Portal(Box::new(WireMessage::from_wire(settings)?)),

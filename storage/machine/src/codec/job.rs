@@ -94,6 +94,7 @@ message!(
         outcome,
         skipped,
         private_skipped,
+        event_type,
     }
 );
 

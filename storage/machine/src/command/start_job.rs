@@ -9,6 +9,7 @@ use pushrail_model::job::{Job, JobCursor, JobKind, JobOutcome, JobState, JobWind
 use pushrail_model::limits;
 use pushrail_model::outcome::Cause;
 use pushrail_model::response::Response;
+use pushrail_model::route::Patterns;
 use pushrail_model::shard::Partition;
 
 use crate::changes;
@@ -43,8 +44,8 @@ pub struct StartJob {
     pub window: Option<JobWindow>,
     /// The maximum number of events per second, or 0 for as many as the destination can handle.
     pub rate: u32,
-    /// The number of matching deliveries, as counted by the proposing node. Jobs over dead letters ignore this field
-    /// and use the stored counters. For a recovery, it is the number of deliveries that are waiting for a retry.
+    /// The number of matching deliveries, as counted by the proposing node. Jobs over dead letters of all event types
+    /// use the stored counters instead. For a recovery, it is the number of deliveries that are waiting for a retry.
     pub total: Option<u64>,
     /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
@@ -54,6 +55,8 @@ pub struct StartJob {
     pub follow: bool,
     /// The number of deliveries in the time range that the job skips because their events are private.
     pub private_skipped: u64,
+    /// If set, a replay or discard covers only events whose type matches.
+    pub event_type: Option<Patterns>,
 }
 
 message!(
@@ -71,7 +74,8 @@ message!(
         retransform,
         refilter,
         follow,
-        private_skipped
+        private_skipped,
+        event_type
     }
 );
 
@@ -103,6 +107,7 @@ impl StartJob {
         (self.kind, self.cause, self.rate, self.retransform)
             == (job.kind, job.cause, job.rate, job.retransform)
             && self.refilter == job.refilter
+            && self.event_type == job.event_type
             && span(&self.window) == span(&job.window)
     }
 }
@@ -177,6 +182,7 @@ pub(super) fn handle(context: &mut ApplyContext<'_, '_>, command: &StartJob) -> 
         outcome: command.follow.then(JobOutcome::default),
         skipped: (command.kind == JobKind::Backfill).then(SkipCounts::default),
         private_skipped: command.private_skipped,
+        event_type: command.event_type.clone(),
     };
     if job.kind == JobKind::Recover {
         recovery::initialize_recovery_job(context, &key, &mut job)?;
@@ -209,15 +215,15 @@ pub(super) fn handle(context: &mut ApplyContext<'_, '_>, command: &StartJob) -> 
     Ok(jobs::job_response(&job))
 }
 
-/// Returns the number of deliveries that the job covers, if it is known. For a job over dead letters, the number comes
-/// from the stored counters. For other jobs, it comes from the command.
+/// Returns the number of deliveries that the job covers, if it is known. For a job over dead letters of all types,
+/// the number comes from the stored counters. For other jobs, it comes from the command.
 fn count_covered_deliveries(
     context: &mut ApplyContext<'_, '_>,
     command: &StartJob,
     key: &JobKey,
     destination: DestinationNo,
 ) -> Result<Option<u64>, StoreError> {
-    if !command.targets_dead_letters() {
+    if !command.targets_dead_letters() || command.event_type.is_some() {
         return Ok(command.total);
     }
     let counts = DestinationCountsKey {

@@ -5,9 +5,10 @@ mod failed;
 
 use pushrail_model::attempt::{Attempt, AttemptRecord};
 use pushrail_model::delivery::{AttemptMark, Delivery, DeliveryKey};
-use pushrail_model::event::{Event, EventType};
+use pushrail_model::event::Event;
 use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
 use pushrail_model::outcome::{Cause, Outcome};
+use pushrail_model::route::Patterns;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 
@@ -48,7 +49,7 @@ pub fn list_for_event(
 ) -> Result<Page<AttemptRecord>, StoreError> {
     let mut builder = PageBuilder::new(budget);
     let type_filter = filter.event_type.as_ref();
-    if type_filter.is_some_and(|expected| *expected != event.new.event_type) {
+    if type_filter.is_some_and(|expected| !expected.matches(&event.new.event_type)) {
         return Ok(builder.finish());
     }
     // Collect and sort only the attempts' keys, and read the records later, because records can be large.
@@ -165,8 +166,8 @@ pub struct AttemptFilter {
     pub cause: Option<Cause>,
     /// Only attempts with this status code.
     pub status: Option<u16>,
-    /// Only attempts of events of this type.
-    pub event_type: Option<EventType>,
+    /// Only attempts of events whose type matches.
+    pub event_type: Option<Patterns>,
     /// Only attempts that started at or after this time.
     pub since: Timestamp,
     /// Only attempts that started before this time.

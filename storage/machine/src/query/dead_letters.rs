@@ -4,14 +4,14 @@ use bytes::Bytes;
 
 use pushrail_model::dead_letter::DeadLetter;
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
-use pushrail_model::event::EventType;
 use pushrail_model::ids::{DestinationNo, TenantNo};
 use pushrail_model::outcome::Cause;
+use pushrail_model::route::Patterns;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
 use crate::keys::{CauseCountKey, CauseCountingKey, DeadLetterKey, TableKey, prefix};
-use crate::query::event::has_event_type;
+use crate::query::event::{has_event_type, job_covers_event_type};
 use crate::query::page::{Page, PageBudget, PageBuilder, range_after_cursor};
 use crate::query::replays::interval_starts;
 use crate::store::{Direction, KeyRange, StoreError, StoreReader};
@@ -27,8 +27,8 @@ pub struct DeadLetterFilter {
     pub cause: Option<Cause>,
     /// Only dead letters whose last attempt had this status code.
     pub status: Option<u16>,
-    /// Only dead letters of events of this type.
-    pub event_type: Option<EventType>,
+    /// Only dead letters of events whose type matches.
+    pub event_type: Option<Patterns>,
     /// Only dead letters created at or after this time.
     pub since: Timestamp,
     /// Only dead letters created before this time.
@@ -200,6 +200,7 @@ pub fn histogram(
     read: &dyn StoreReader,
     (partition, tenant, destination): (Partition, TenantNo, DestinationNo),
     cause: Option<Cause>,
+    event_type: Option<&Patterns>,
     (since, until, parts): (Timestamp, Timestamp, u32),
     from: Option<&[u8]>,
     reads: usize,
@@ -229,7 +230,11 @@ pub fn histogram(
             scanned += 1;
             let part = histogram.parts.partition_point(|(start, _)| *start <= key.died);
             if let Some((_, dead)) = histogram.parts.get_mut(part.saturating_sub(1)) {
-                *dead += u64::from(cause.is_none_or(|cause| cause == letter.cause));
+                let recorded = letter.event_type.as_ref();
+                *dead += u64::from(
+                    cause.is_none_or(|cause| cause == letter.cause)
+                        && job_covers_event_type(read, event_type, &letter.delivery, recorded, &mut scanned)?,
+                );
             }
             last = Some(key.encode());
             Ok(continue_if(true))

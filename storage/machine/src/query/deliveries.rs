@@ -3,6 +3,7 @@
 use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState};
 use pushrail_model::event::{Event, EventType};
 use pushrail_model::ids::{DestinationNo, EventId, TenantNo};
+use pushrail_model::route::Patterns;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
@@ -20,8 +21,8 @@ pub struct DeliveryFilter {
     pub destination: Option<DestinationNo>,
     /// Only deliveries in this state.
     pub state: Option<DeliveryStatus>,
-    /// Only deliveries of events of this type.
-    pub event_type: Option<EventType>,
+    /// Only deliveries of events whose type matches.
+    pub event_type: Option<Patterns>,
     /// Only deliveries of events accepted at or after this time.
     pub since: Timestamp,
     /// Only deliveries of events accepted before this time.
@@ -49,7 +50,7 @@ impl DeliveryFilter {
     ) -> Option<ListedDelivery> {
         let is_match = match (&self.event_type, event) {
             (None, _) => true,
-            (Some(expected), Some(event)) => event.new.event_type == *expected,
+            (Some(expected), Some(event)) => expected.matches(&event.new.event_type),
             (Some(_), None) => false,
         };
         is_match.then(|| ListedDelivery {

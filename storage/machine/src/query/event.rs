@@ -5,6 +5,7 @@ use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, NEVER};
 use pushrail_model::destination::Destination;
 use pushrail_model::event::{Event, EventType};
 use pushrail_model::ids::{EventId, TenantNo};
+use pushrail_model::route::Patterns;
 
 use crate::keys::{DestinationKey, EventCursorKey, TableKey};
 use crate::ordering;
@@ -17,6 +18,10 @@ use crate::tables::{self, corrupt_row_error, events};
 /// The maximum total bytes of transform results that `explain` returns. The limit is large enough for the largest
 /// possible result, and small enough for the whole response to fit into a gRPC message.
 const TRANSFORMED_BYTES_MAX: usize = 1280 * 1024;
+/// The number of scanned rows that cost about as much as looking up one event, without its payload.
+const EVENT_LOOKUP_READS: usize = 3;
+/// The number of payload bytes that count as one scanned row.
+const PAYLOAD_BYTES_PER_READ: usize = 1024;
 
 /// An event with its deliveries and their attempts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -156,18 +161,18 @@ fn blocking_ordering_group_head(
     }))
 }
 
-/// Whether a delivery's event has the type `expected`. `recorded` is the event type that is stored with an attempt or
+/// Whether a delivery's event type matches `expected`. `recorded` is the event type that is stored with an attempt or
 /// dead letter. Rows that older versions wrote do not store the type, so for those rows this function reads the event.
 /// It returns `false` if that event has been deleted.
 pub(crate) fn has_event_type<T>(
     read: &dyn StoreReader,
     delivery_key: &DeliveryKey,
     recorded: Option<&EventType>,
-    expected: &EventType,
+    expected: &Patterns,
     builder: &mut PageBuilder<'_, T>,
 ) -> Result<bool, StoreError> {
     if let Some(recorded) = recorded {
-        return Ok(recorded == expected);
+        return Ok(expected.matches(recorded));
     }
     let id = EventId {
         partition: delivery_key.partition,
@@ -175,7 +180,36 @@ pub(crate) fn has_event_type<T>(
     };
     let event = events::get(read, delivery_key.tenant, id)?;
     builder.charge_read(event.as_ref().map_or(0, |event| event.new.payload.bytes.len()));
-    Ok(event.is_some_and(|event| event.new.event_type == *expected))
+    Ok(event.is_some_and(|event| expected.matches(&event.new.event_type)))
+}
+
+/// Whether a job with these `patterns` covers a delivery's event. Unless the type is `recorded`, this reads the event
+/// and adds the cost to `reads`, so that large payloads end a scan early. A deleted event matches no pattern.
+///
+/// Invariant: the cost decides where a job's step ends, so changing it needs a new data format.
+pub(crate) fn job_covers_event_type(
+    read: &dyn StoreReader,
+    patterns: Option<&Patterns>,
+    key: &DeliveryKey,
+    recorded: Option<&EventType>,
+    reads: &mut usize,
+) -> Result<bool, StoreError> {
+    let Some(patterns) = patterns else {
+        return Ok(true);
+    };
+    if let Some(recorded) = recorded {
+        return Ok(patterns.matches(recorded));
+    }
+    let id = EventId {
+        partition: key.partition,
+        seq: key.seq,
+    };
+    let event = events::get(read, key.tenant, id)?;
+    let bytes = event
+        .as_ref()
+        .map_or(0, |event| event.new.payload.plain_bytes as usize);
+    *reads += EVENT_LOOKUP_READS + bytes / PAYLOAD_BYTES_PER_READ;
+    Ok(event.is_some_and(|event| patterns.matches(&event.new.event_type)))
 }
 
 /// Returns the keys of an event's deliveries, in the order of its destinations.

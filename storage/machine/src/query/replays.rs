@@ -8,6 +8,7 @@ use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
 use pushrail_model::job::{Job, JobWindow};
 use pushrail_model::limits;
+use pushrail_model::route::Patterns;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 
@@ -16,13 +17,14 @@ use crate::command::{
     was_awaiting_retry_before,
 };
 use crate::keys::{DestinationKey, DueKey, TableKey, prefix};
+use crate::query::event::job_covers_event_type;
 use crate::query::events::position::first_event_since;
 use crate::query::page::{PageBudget, PageBuilder, successor_key};
 use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::{self, continue_if};
 
 /// Selects the deliveries of a time-range replay.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplaySelection {
     /// Only deliveries of events accepted at or after this time.
     pub since: Timestamp,
@@ -34,6 +36,8 @@ pub struct ReplaySelection {
     pub include_cancelled: bool,
     /// Whether to include deliveries that the filters of an earlier replay excluded.
     pub include_excluded: bool,
+    /// Only deliveries of events whose type matches.
+    pub event_type: Option<Patterns>,
 }
 
 /// The number of deliveries in each state.
@@ -96,7 +100,7 @@ pub struct ReplayCounts {
 pub fn resolve_window(
     read: &dyn StoreReader,
     tenant_key: (Partition, TenantNo),
-    selection: ReplaySelection,
+    selection: &ReplaySelection,
 ) -> Result<JobWindow, StoreError> {
     Ok(JobWindow {
         since: selection.since,
@@ -125,7 +129,7 @@ pub fn count_deliveries(
     read: &dyn StoreReader,
     tenant_key: (Partition, TenantNo),
     destination: Option<DestinationNo>,
-    selection: ReplaySelection,
+    selection: &ReplaySelection,
     parts: u32,
     from: Option<&[u8]>,
     reads: usize,
@@ -137,7 +141,9 @@ pub fn count_deliveries(
         starts: Vec::new(),
         from: from.and_then(DeliveryKey::decode),
         last: None,
-        reads,
+        reads: 0,
+        reads_max: reads,
+        event_type: selection.event_type.as_ref(),
         more: false,
     };
     for start in interval_starts(selection.since, selection.until, parts) {
@@ -202,6 +208,8 @@ struct DeliveryCounter<'r> {
     from: Option<DeliveryKey>,
     last: Option<DeliveryKey>,
     reads: usize,
+    reads_max: usize,
+    event_type: Option<&'r Patterns>,
     more: bool,
 }
 
@@ -212,14 +220,16 @@ impl DeliveryCounter<'_> {
             range.start = range.start.max(successor_key(&from.encode()));
         }
         tables::scan(self.read, range, |key: DeliveryKey, row: Delivery| {
-            if self.reads == 0 {
+            if self.reads >= self.reads_max {
                 self.more = true;
                 return Ok(continue_if(false));
             }
-            self.reads -= 1;
+            self.reads += 1;
             self.last = Some(key);
             let part = self.starts.partition_point(|start| *start <= key.seq);
-            if let Some(part) = self.parts.get_mut(part.saturating_sub(1)) {
+            if let Some(part) = self.parts.get_mut(part.saturating_sub(1))
+                && job_covers_event_type(self.read, self.event_type, &key, None, &mut self.reads)?
+            {
                 part.counts.add(row, &self.window);
             }
             Ok(continue_if(true))
@@ -263,17 +273,21 @@ pub fn find_skipped_range(
     let mut range = delivery_key_range(&destination_key, &window);
     range.start = range.start.max(successor_key(&cursor_key.encode()));
     let mut to = job.cursor;
+    let mut deliveries = 0;
     let mut scanned = 0;
     tables::scan(read, range, |key: DeliveryKey, row: Delivery| {
-        if scanned >= reads || replay_selects_delivery(&window, &row) {
+        if scanned >= reads
+            || (replay_selects_delivery(&window, &row)
+                && job_covers_event_type(read, job.event_type.as_ref(), &key, None, &mut scanned)?)
+        {
             return Ok(continue_if(false));
         }
         scanned += 1;
+        deliveries += 1;
         to.seq = key.seq;
         Ok(continue_if(true))
     })?;
-    let deliveries = u64::try_from(scanned).unwrap_or(u64::MAX);
-    Ok((scanned > limits::JOB_STEP_READ_MAX).then_some(SkippedRange { to, deliveries }))
+    Ok((deliveries > 0 && scanned > limits::JOB_STEP_READ_MAX).then_some(SkippedRange { to, deliveries }))
 }
 
 /// Counts a destination's deliveries that are waiting for a retry. Returns `None` if counting would read more than

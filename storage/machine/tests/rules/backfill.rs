@@ -54,6 +54,7 @@ pub(crate) fn start_job_command(tenant: &str, kind: JobKind, destination: &str) 
         refilter: false,
         follow: true,
         private_skipped: 0,
+        event_type: None,
     }
 }
 

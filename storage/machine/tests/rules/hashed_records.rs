@@ -330,6 +330,7 @@ fn job_snapshot_is_stable() {
             total: Some(3),
             taken: 2,
             passed: 1,
+            event_type: None,
             window: Some(JobWindow {
                 since: Timestamp(1),
                 until: Timestamp(2),

@@ -430,6 +430,7 @@ fn running_jobs_are_listed_round_robin() {
                 refilter: false,
                 follow: false,
                 private_skipped: 0,
+                event_type: None,
             };
             machine.run(Command::StartJob(job));
             started += 1;

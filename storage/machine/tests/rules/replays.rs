@@ -1,9 +1,10 @@
 //! Tests time-range replays: counting their deliveries per interval, and skipping deliveries that need no replay.
 
-use pushrail_machine::command::{AdvanceJob, Command, StartJob};
+use pushrail_machine::command::{AdvanceJob, Command, RaiseFormat, StartJob};
 use pushrail_machine::query;
 use pushrail_machine::query::replays::{self, DeliveryCountsByState, ReplaySelection};
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
+use pushrail_model::format::FORMAT_V4;
 use pushrail_model::ids::{JobNo, TenantNo};
 use pushrail_model::job::{JobKind, JobState};
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
@@ -12,6 +13,7 @@ use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 
+use crate::backfill::{newest_job, start_job_command};
 use crate::samples;
 use crate::test_machine::{START_TIME, TestMachine};
 
@@ -64,6 +66,7 @@ fn replay_selection(failed_only: bool) -> ReplaySelection {
         failed_only,
         include_cancelled: false,
         include_excluded: false,
+        event_type: None,
     }
 }
 
@@ -73,7 +76,7 @@ fn resumed_count_matches_single_pass() {
     let read = &machine.store;
 
     let whole =
-        replays::count_deliveries(read, tenant_key, None, replay_selection(true), 4, None, 1000).unwrap();
+        replays::count_deliveries(read, tenant_key, None, &replay_selection(true), 4, None, 1000).unwrap();
     let mut pieces = vec![DeliveryCountsByState::default(); 4];
     let mut calls = 0;
     let mut next = None;
@@ -82,7 +85,7 @@ fn resumed_count_matches_single_pass() {
             read,
             tenant_key,
             None,
-            replay_selection(true),
+            &replay_selection(true),
             4,
             next.as_deref(),
             100,
@@ -115,7 +118,7 @@ fn one_step_skips_ahead_to_failed_delivery() {
         until: Timestamp::MAX,
         ..replay_selection(true)
     };
-    let window = replays::resolve_window(&machine.store, tenant_key, to_the_end).unwrap();
+    let window = replays::resolve_window(&machine.store, tenant_key, &to_the_end).unwrap();
     machine.run(Command::StartJob(StartJob {
         tenant: "acme".parse().unwrap(),
         kind: JobKind::Replay,
@@ -131,6 +134,7 @@ fn one_step_skips_ahead_to_failed_delivery() {
         refilter: false,
         follow: false,
         private_skipped: 0,
+        event_type: None,
     }));
     let job = query::jobs::job(&machine.store, tenant_key.0, tenant_key.1, JobNo(1))
         .unwrap()
@@ -166,4 +170,37 @@ fn one_step_skips_ahead_to_failed_delivery() {
         dead.unwrap().unwrap().state,
         DeliveryState::Scheduled { .. }
     ));
+}
+
+#[test]
+fn looking_up_event_types_shortens_steps() {
+    let (mut machine, tenant_key, _) = machine_with_events(300);
+    machine.run(Command::RaiseFormat(RaiseFormat { format: FORMAT_V4 }));
+    let window = replays::resolve_window(&machine.store, tenant_key, &replay_selection(false)).unwrap();
+    let start = Command::StartJob(StartJob {
+        window: Some(window),
+        total: None,
+        event_type: Some("user.*".parse().unwrap()),
+        ..start_job_command("acme", JobKind::Replay, "hook")
+    });
+    assert_eq!(start.required_format(), FORMAT_V4);
+    machine.run(start);
+    let job = newest_job(&machine);
+
+    let ahead = replays::find_skipped_range(&machine.store, tenant_key, &job, 1100).unwrap();
+    machine.run(Command::AdvanceJob(AdvanceJob {
+        partition: tenant_key.0,
+        tenant: tenant_key.1,
+        job: job.number,
+        from: job.cursor,
+        taken_max: 9,
+        read_max: 40,
+        skipped_range: ahead,
+    }));
+
+    let job = newest_job(&machine);
+    assert_eq!(
+        (job.state, job.taken, job.passed),
+        (JobState::Running, 0, 275 + 10)
+    );
 }

@@ -434,10 +434,12 @@ impl ScenarioRunner {
                     failed_only: args.positional.contains(&"failed"),
                     include_cancelled: false,
                     include_excluded: false,
+                    event_type: None,
                 };
                 let tenant_key = (Partition::for_tenant(&tenant), number);
-                window =
-                    Some(query::replays::resolve_window(&self.machine.store, tenant_key, selection).unwrap());
+                window = Some(
+                    query::replays::resolve_window(&self.machine.store, tenant_key, &selection).unwrap(),
+                );
                 JobKind::Replay
             }
             other => panic!("no such job: {other}"),
@@ -457,6 +459,7 @@ impl ScenarioRunner {
             refilter: false,
             follow: false,
             private_skipped: 0,
+            event_type: None,
         })
     }
 

@@ -10,6 +10,7 @@ use crate::command::advance_job::recovery;
 use crate::command::advance_job::step::{JobStep, StepLimits};
 use crate::context::ApplyContext;
 use crate::keys::{DeadLetterKey, JobKey, TableKey, prefix};
+use crate::query::event::job_covers_event_type;
 use crate::query::page::successor_key;
 use crate::replay_order;
 use crate::store::{Direction, KeyRange, StoreError, StoreReader};
@@ -120,7 +121,10 @@ fn scan_by_time_of_death(
             order_group: None,
             ..job.cursor
         };
-        if job.cause.is_none_or(|cause| cause == row.cause) {
+        let (patterns, recorded) = (job.event_type.as_ref(), row.event_type.as_ref());
+        if job.cause.is_none_or(|cause| cause == row.cause)
+            && job_covers_event_type(read, patterns, &row.delivery, recorded, &mut step.lookup_reads)?
+        {
             step.taken.push(row.delivery);
         } else {
             step.passed += 1;

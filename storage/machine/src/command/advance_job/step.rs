@@ -18,6 +18,8 @@ pub(super) struct JobStep {
     pub(super) passed: usize,
     /// How many of the `passed` deliveries the job has already counted as taken.
     pub(super) already_taken: usize,
+    /// The cost of looking up event types, as a number of rows.
+    pub(super) lookup_reads: usize,
     pub(super) cursor: JobCursor,
     pub(super) last: bool,
 }
@@ -29,6 +31,7 @@ impl JobStep {
             taken: Vec::new(),
             passed: 0,
             already_taken: 0,
+            lookup_reads: 0,
             cursor,
             last: true,
         }
@@ -36,7 +39,7 @@ impl JobStep {
 
     /// Whether the step has reached one of its limits.
     pub(super) fn is_full(&self, bounds: StepLimits) -> bool {
-        self.taken.len() >= bounds.taken || self.taken.len() + self.passed >= bounds.read
+        self.taken.len() >= bounds.taken || self.taken.len() + self.passed + self.lookup_reads >= bounds.read
     }
 
     /// Stops the scan and notes that more rows remain.

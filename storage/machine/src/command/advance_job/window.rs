@@ -10,6 +10,7 @@ use pushrail_model::limits;
 
 use crate::command::advance_job::step::{JobStep, StepLimits};
 use crate::keys::{DestinationKey, JobKey, TableKey, prefix};
+use crate::query::event::job_covers_event_type;
 use crate::query::page::successor_key;
 use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::{self, continue_if};
@@ -23,7 +24,7 @@ pub(super) fn scan_replay_window(
 ) -> Result<JobStep, StoreError> {
     let mut step = JobStep::starting_at(job.cursor);
     if job.destination != DestinationNo(0) {
-        scan_destination(read, key, job.destination, window, bounds, &mut step)?;
+        scan_destination(read, key, job, job.destination, window, bounds, &mut step)?;
         return Ok(step);
     }
     let destination_key = DestinationKey {
@@ -34,7 +35,15 @@ pub(super) fn scan_replay_window(
     if tables::get(read, &destination_key)?
         .is_some_and(|destination| replay_includes_destination(&destination))
     {
-        scan_destination(read, key, destination_key.destination, window, bounds, &mut step)?;
+        scan_destination(
+            read,
+            key,
+            job,
+            destination_key.destination,
+            window,
+            bounds,
+            &mut step,
+        )?;
     }
     if step.last {
         advance_to_next_destination(read, &destination_key, window, &mut step)?;
@@ -70,6 +79,7 @@ pub(crate) fn replay_selects_delivery(window: &JobWindow, delivery: &Delivery) -
 fn scan_destination(
     read: &dyn StoreReader,
     key: &JobKey,
+    job: &Job,
     destination: DestinationNo,
     window: &JobWindow,
     bounds: StepLimits,
@@ -93,7 +103,10 @@ fn scan_destination(
             return Ok(step.stop_with_rows_remaining());
         }
         step.cursor.seq = delivery.seq;
-        if replay_selects_delivery(window, &row) {
+        let patterns = job.event_type.as_ref();
+        if replay_selects_delivery(window, &row)
+            && job_covers_event_type(read, patterns, &delivery, None, &mut step.lookup_reads)?
+        {
             step.taken.push(delivery);
         } else {
             step.passed += 1;

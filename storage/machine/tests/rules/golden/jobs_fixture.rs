@@ -71,6 +71,7 @@ pub(super) fn build_jobs_machine(add_actor: impl Fn(Command) -> Command) -> Test
             refilter: false,
             follow: false,
             private_skipped: 0,
+            event_type: None,
         })));
     }
     for (job, taken_max) in [(1, 1), (2, 1), (4, 0)] {

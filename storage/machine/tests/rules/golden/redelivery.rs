@@ -42,6 +42,7 @@ fn start_job_command(
         refilter: false,
         follow: false,
         private_skipped: 0,
+        event_type: None,
     })
 }
 

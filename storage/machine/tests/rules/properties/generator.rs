@@ -390,6 +390,7 @@ impl CommandGenerator {
             refilter: false,
             follow: false,
             private_skipped: 0,
+            event_type: None,
         };
         self.push_with_actor(Command::StartJob(command), op);
     }
