@@ -2,9 +2,12 @@
 
 mod definition;
 mod document;
+mod example;
 mod import;
+mod names;
 mod openapi;
 mod references;
+mod schema_parts;
 
 use std::collections::BTreeSet;
 

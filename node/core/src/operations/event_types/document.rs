@@ -11,6 +11,7 @@ use serde_saphyr::NonFiniteFloatPolicy;
 use serde_saphyr::budget::BudgetBreach;
 
 use crate::operations::event_types::definition::EventTypeDefinition;
+use crate::operations::event_types::names::{self, NameNote, NameSource};
 use crate::operations::event_types::openapi;
 
 /// The maximum number of values in a document, after YAML aliases are expanded. The limit bounds the memory that
@@ -42,10 +43,12 @@ pub(super) struct ImportedTypes {
     pub(super) valid: BTreeMap<EventType, EventTypeDefinition>,
     /// The name of each invalid entry, and the reason.
     pub(super) skipped: Vec<(String, String)>,
+    /// The notes on the names of webhooks, by name.
+    pub(super) notes: BTreeMap<String, NameNote>,
 }
 
 /// Returns the event types of a document, or the reason why the document as a whole cannot be imported.
-pub(super) fn read_event_types(document: Vec<u8>) -> Result<ImportedTypes, String> {
+pub(super) fn read_event_types(document: Vec<u8>, source: NameSource) -> Result<ImportedTypes, String> {
     let text = text::decode_utf8_or_utf16(document).map_err(|error| error.to_string())?;
     let root = parse_json_or_yaml(&text)?;
     if root.is_null() {
@@ -66,10 +69,21 @@ pub(super) fn read_event_types(document: Vec<u8>) -> Result<ImportedTypes, Strin
     }
     let webhooks = openapi::find_webhooks(&root).map_err(|reason| with_likely_cause(reason, &text))?;
     let mut reader = openapi::WebhookReader::new(&root);
-    collect_imported_types(
-        webhooks.len(),
-        webhooks.iter().map(|(key, item)| reader.read_webhook(key, item)),
-    )
+    let candidates = webhooks
+        .iter()
+        .take(EVENT_TYPES_MAX)
+        .map(|(key, item)| reader.find_names(key, item));
+    let names = names::choose(&candidates.collect::<Vec<_>>(), source);
+    let entries = names
+        .iter()
+        .zip(&webhooks)
+        .map(|(&(name, _), (_, item))| (name.to_owned(), reader.read_definition(name, item)));
+    let mut found = collect_imported_types(webhooks.len(), entries)?;
+    let notes = names
+        .into_iter()
+        .filter_map(|(name, note)| Some((name.to_owned(), note?)));
+    found.notes.extend(notes);
+    Ok(found)
 }
 
 fn collect_imported_types(

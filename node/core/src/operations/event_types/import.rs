@@ -19,6 +19,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
 use crate::operations::event_types::document;
+use crate::operations::event_types::names::NameSource;
 use crate::operations::settings::CALL_TIMEOUT;
 
 /// The number of commands that are proposed at the same time. It is low, so that large schemas do not delay publishing.
@@ -40,8 +41,14 @@ impl ApiOperations {
         // holds the permit, because it keeps running if the call is cancelled.
         let permit = timeout_at(deadline, Arc::clone(&self.inner.imports).acquire_owned()).await;
         let permit = permit.map_err(|_| BUSY)?.map_err(|_| ApiError::Stopping)?;
+        let source = if request.names_from_schema {
+            NameSource::Schema
+        } else {
+            NameSource::Key
+        };
         let bytes = request.document;
-        let parsing = tokio::task::spawn_blocking(move || (document::read_event_types(bytes.into()), permit));
+        let parsing =
+            tokio::task::spawn_blocking(move || (document::read_event_types(bytes.into(), source), permit));
         let (entries, _permit) = parsing.await.map_err(|_| ApiError::Stopping)?;
         let entries = entries.map_err(|reason| ApiError::invalid("document", reason))?;
 
@@ -90,6 +97,11 @@ impl ApiOperations {
         }
         let skipped = entries.skipped.into_iter();
         results.extend(skipped.map(|(name, reason)| import_result(name, ImportOutcome::Skipped, reason)));
+        for result in &mut results {
+            let note = entries.notes.get(&result.event_type);
+            let warning = note.and_then(|note| note.to_warning(|name| catalogue.contains_key(name)));
+            result.warning = warning.unwrap_or_default();
+        }
         results.sort_by(|left, right| left.event_type.cmp(&right.event_type));
         let token = self.propose_imports(commands, read.token, deadline).await?;
         Ok(ImportEventTypesResponse {
@@ -140,5 +152,6 @@ fn import_result(event_type: String, outcome: ImportOutcome, reason: String) -> 
         event_type,
         outcome: outcome.into(),
         why: reason,
+        warning: String::new(),
     }
 }

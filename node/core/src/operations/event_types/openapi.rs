@@ -4,6 +4,8 @@ use pushrail_model::event::EventType;
 use serde_json::{Map, Value};
 
 use crate::operations::event_types::definition::EventTypeDefinition;
+use crate::operations::event_types::example;
+use crate::operations::event_types::names::{NameCandidates, find_constants};
 use crate::operations::event_types::references::RefResolver;
 
 /// The operations of a path item, in the order in which they are preferred.
@@ -31,70 +33,86 @@ pub(super) fn find_webhooks(root: &Value) -> Result<Vec<(&String, &Value)>, Stri
 /// Reads the webhooks of one document.
 pub(super) struct WebhookReader<'a> {
     references: RefResolver<'a>,
+    /// The resolver for finding constants and building examples. It has its own work limit, so that neither can cause a
+    /// webhook to be skipped.
+    optional_work: RefResolver<'a>,
 }
 
 impl<'a> WebhookReader<'a> {
     pub(super) fn new(root: &'a Value) -> Self {
+        let references = RefResolver::new(root);
         Self {
-            references: RefResolver::new(root),
+            optional_work: references.clone(),
+            references,
         }
     }
 
-    /// Returns the name and the content of a webhook. The name is the webhook's key, which some documents write like a
-    /// path, with a leading slash. If the key is not a valid event type, the operation's id is used instead.
-    pub(super) fn read_webhook(
-        &mut self,
-        key: &str,
-        item: &'a Value,
-    ) -> (String, Result<EventTypeDefinition, String>) {
-        let item = match self.references.resolve_chain(item) {
-            Ok(item) => item,
-            Err(reason) => return (key.to_owned(), Err(reason)),
+    /// Returns the names that a webhook could have. The default is its key, which some documents write like a path,
+    /// with a leading slash. If the key is not a valid event type, the operation's id is used instead.
+    pub(super) fn find_names(&mut self, key: &'a str, item: &'a Value) -> NameCandidates<'a> {
+        let Ok((_, operation)) = self.find_operation(item) else {
+            return NameCandidates {
+                default: key,
+                constants: Vec::new(),
+            };
         };
-        let Some(operation) = METHODS
+        let names = [
+            Some(key.trim_start_matches('/')),
+            operation["operationId"].as_str(),
+        ];
+        let mut names = names.into_iter().flatten();
+        let references = &mut self.optional_work;
+        let constants = references
+            .resolve_chain(&operation["requestBody"])
+            .and_then(|body| {
+                let media = find_media_type(references, &body)?;
+                find_constants(references, &media["schema"])
+            });
+        NameCandidates {
+            default: names
+                .find(|name| name.parse::<EventType>().is_ok())
+                .unwrap_or(key),
+            constants: constants.unwrap_or_default(),
+        }
+    }
+
+    /// Returns a path item's chain of references, and its operation.
+    fn find_operation(&mut self, item: &'a Value) -> Result<(Vec<&'a Value>, &'a Value), String> {
+        let item = self.references.resolve_chain(item)?;
+        let operation = METHODS
             .iter()
-            .find_map(|method| find_field_in_ref_chain(&item, method))
-        else {
-            return (key.to_owned(), Err("has no operation, such as `post`".to_owned()));
-        };
-        let id = operation["operationId"].as_str();
-        if let Err(reason) = self.references.charge_bytes_to_work_limit(id.map_or(0, str::len)) {
-            return (key.to_owned(), Err(reason));
-        }
-        let mut names = [Some(key.trim_start_matches('/')), id].into_iter().flatten();
-        let name = names
-            .find(|name| name.parse::<EventType>().is_ok())
-            .unwrap_or(key);
-        (name.to_owned(), self.read_definition(name, &item, operation))
+            .find_map(|method| find_field_in_ref_chain(&item, method));
+        Ok((item, operation.ok_or("has no operation, such as `post`")?))
     }
 
-    fn read_definition(
+    /// Returns the content of the webhook that is imported as `name`.
+    pub(super) fn read_definition(
         &mut self,
         name: &str,
-        item: &[&'a Value],
-        operation: &'a Value,
+        item: &'a Value,
     ) -> Result<EventTypeDefinition, String> {
+        let (item, operation) = self.find_operation(item)?;
         let body = self.references.resolve_chain(&operation["requestBody"])?;
         // Many webhooks can refer to the same objects, so everything that is read from those objects counts against the
         // import's work limit.
-        for object in [operation].iter().chain(item).chain(&body) {
+        for object in [operation].iter().chain(&item).chain(&body) {
             self.references.charge_value_to_work_limit(&object["summary"])?;
             self.references
                 .charge_value_to_work_limit(&object["description"])?;
         }
-        let content = find_field_in_ref_chain(&body, "content").and_then(Value::as_object);
-        for media_type in content.into_iter().flat_map(Map::keys) {
-            self.references.charge_bytes_to_work_limit(media_type.len())?;
-        }
-        let media = content.and_then(select_json_media_type).unwrap_or(&Value::Null);
+        let media = find_media_type(&mut self.references, &body)?;
         let schema = self.references.bundle_schema(&media["schema"])?;
         let example = self.find_example(name, media)?;
         // If the example is a string that contains a JSON object or array, use the parsed value as the payload.
         let text = example
             .as_str()
             .and_then(|text| pushrail_model::json::parse(text).ok());
-        let structured = text.filter(|parsed| parsed.is_object() || parsed.is_array());
-        let described: [&[&Value]; 4] = [&[operation], item, &body, &[&schema]];
+        let structured = if example.is_null() {
+            example::build(&mut self.optional_work, name, &media["schema"])
+        } else {
+            text.filter(|parsed| parsed.is_object() || parsed.is_array())
+        };
+        let described: [&[&Value]; 4] = [&[operation], &item, &body, &[&schema]];
         let description = described
             .into_iter()
             .find_map(|chain| build_description(name, chain));
@@ -157,6 +175,15 @@ fn unwrap_single_schema(schema: &Value) -> Option<&Value> {
         .into_iter()
         .filter_map(|name| schema[name].as_array());
     lists.find(|parts| parts.len() == 1)?.first()
+}
+
+/// Returns the media type of a request body, or `null` if it has none.
+fn find_media_type<'a>(references: &mut RefResolver<'a>, body: &[&'a Value]) -> Result<&'a Value, String> {
+    let content = find_field_in_ref_chain(body, "content").and_then(Value::as_object);
+    for media_type in content.into_iter().flat_map(Map::keys) {
+        references.charge_bytes_to_work_limit(media_type.len())?;
+    }
+    Ok(content.and_then(select_json_media_type).unwrap_or(&Value::Null))
 }
 
 /// Returns the media type that describes a JSON payload, or the first one if none does.

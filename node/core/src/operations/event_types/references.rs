@@ -25,6 +25,7 @@ const MAP_KEYWORDS: [&str; 3] = ["properties", "patternProperties", "dependentSc
 const DROPPED_KEYWORDS: [&str; 5] = ["$id", "$anchor", "$dynamicAnchor", "$defs", "definitions"];
 
 /// Resolves references within one document. A *resource* is the document itself, or a schema that has an `$id`.
+#[derive(Clone)]
 pub(super) struct RefResolver<'a> {
     root: &'a Value,
     /// The resources by their `$id`.
@@ -143,6 +144,11 @@ impl<'a> RefResolver<'a> {
             members.insert("$defs".to_owned(), Value::Object(copied));
         }
         Ok(bundled)
+    }
+
+    /// Returns the number of bytes that have been counted against the work limit.
+    pub(super) fn work_bytes(&self) -> usize {
+        self.work_bytes
     }
 
     /// Counts a value that is about to be copied against the work limit of the import.

@@ -48,8 +48,29 @@ components:
       examples: [{ $ref: kept }]
 "#;
 
+const CONSTANTS: &str = "
+webhooks:
+  paid: { post: { requestBody: { content: { application/json: { schema: { $ref: '#/Paid' } } } } } }
+  Order sent: { post: { requestBody: { content: { application/json: { schema: { $ref: '#/Sent' } } } } } }
+  other: { post: { requestBody: { content: { application/json: { schema: { $ref: '#/Base' } } } } } }
+Base: { properties: { type: { const: event } } }
+Sent: { allOf: [{ $ref: '#/Base' }], properties: { topic: { enum: [order.sent] } } }
+Paid:
+  allOf:
+    - { $ref: '#/Base', example: { id: 7, topic: order.sent } }
+    - required: [at, code]
+      properties:
+        topic: { allOf: [{ const: order.paid }] }
+        at: { type: ['null', string], format: date }
+        note: { type: string }
+        code: { type: string, maxLength: 3 }
+        tags: { items: {}, examples: [a, b] }
+        parent: { $ref: '#/Paid' }
+        lines: { items: { anyOf: [{ type: 'null' }, { properties: { example: { examples: [2, 3] } } }] } }
+";
+
 fn parse_document(document: &str) -> Result<ImportedTypes, String> {
-    read_event_types(document.as_bytes().to_vec())
+    read_event_types(document.as_bytes().to_vec(), NameSource::Key)
 }
 
 fn get_definition(entries: &ImportedTypes, name: &str) -> EventTypeDefinition {
@@ -119,6 +140,43 @@ fn finds_example_past_external_or_wrapper() {
     ] {
         assert_eq!(import_webhook(&media, &shared).example, expected, "{media}");
     }
+}
+
+#[test]
+fn unique_constant_names_webhook_only_on_request() {
+    let by_key = parse_document(CONSTANTS).unwrap();
+    let by_schema = read_event_types(CONSTANTS.into(), NameSource::Schema).unwrap();
+
+    let names = |found: &ImportedTypes| found.valid.keys().map(ToString::to_string).collect::<Vec<_>>();
+    assert_eq!(names(&by_key), ["other", "paid"]);
+    assert_eq!(by_key.notes["paid"], NameNote::Available("order.paid".to_owned()));
+    assert_eq!(by_key.notes.get("other"), None);
+    assert_eq!(names(&by_schema), ["order.paid", "order.sent", "other"]);
+    assert_eq!(by_schema.notes["other"], NameNote::Unusable("event".to_owned()));
+}
+
+#[test]
+fn builds_example_from_fields() {
+    let found = parse_document(CONSTANTS).unwrap();
+
+    let expected = json!({
+        "at": "2026-01-01", "code": "str", "id": 7, "lines": [{ "example": 2 }], "tags": ["a"],
+        "topic": "order.paid", "type": "event",
+    });
+    assert_eq!(get_definition(&found, "paid").example, expected.to_string());
+    assert_eq!(get_definition(&found, "other").example, "");
+}
+
+#[test]
+fn example_of_branching_schemas_is_shortened() {
+    let level = |index: usize| {
+        let next = json!({ "$ref": format!("#/shared/{}", (index + 1) % 40) });
+        json!({ "properties": { "id": { "example": 1 }, "left": next, "right": next } })
+    };
+
+    let found = import_webhook(&json!({ "schema": level(0) }), &(0..40).map(level).collect());
+
+    assert_eq!(found.example.matches("id").count(), 7, "{}", found.example);
 }
 
 #[test]
@@ -270,7 +328,7 @@ fn fuzz_parses_any_document_within_limits() {
     let list = r#"{"event_types":[{"event_type":"a.b","schema":{"type":"object"},"example":{"id":1}}]}"#;
     let aliases = "event_types:\n- &a { name: a, example: &b [1, 2] }\n- { <<: *a, name: b, example: *b }";
 
-    Fuzzer::new([OPENAPI, list, aliases])
+    Fuzzer::new([OPENAPI, CONSTANTS, list, aliases])
         .with_cases(300)
         .with_memory_limit(8 * 1024 * 1024, 1024)
         .run_text(|text| drop(parse_document(text)));
