@@ -1,7 +1,6 @@
-//! Describes what a delivery waits for, in the same words for the command line and the console.
+//! Describes what a delivery waits or waited for, in the same words for the command line and the console.
 
-use crate::v1::WaitReason;
-use crate::v1::next_step::Step;
+use crate::v1::{Cause, DeathReason, ExplainedDelivery, WaitReason};
 
 impl WaitReason {
     /// Returns a phrase that follows "waiting for", or `None` if the delivery waits only for its due time.
@@ -20,28 +19,22 @@ impl WaitReason {
     }
 }
 
-impl crate::v1::ExplainedDelivery {
-    /// Returns the earlier event that this delivery waits for, if that can be a dead letter.
-    pub fn possibly_dead_predecessor(&self) -> Option<&str> {
-        let Step::Waiting(waiting) = self.next.as_ref()?.step.as_ref()? else {
-            return None;
-        };
-        let can_be_dead = waiting.until.is_none() && self.destination.as_ref()?.hold_behind_dead;
-        can_be_dead.then_some(waiting.event.as_str())
-    }
-
-    /// Returns the `earlier` event's dead letter at this delivery's destination, if there is one.
-    pub fn dead_letter_in<'a>(
-        &self,
-        earlier: &'a crate::v1::ExplainEventResponse,
-    ) -> Option<&'a crate::v1::Delivery> {
-        let own = self.delivery.as_ref()?;
-        let mut others = earlier
-            .deliveries
-            .iter()
-            .filter_map(|item| item.delivery.as_ref());
-        others.find(|other| {
-            other.destination == own.destination && other.state() == crate::v1::DeliveryState::Dead
-        })
+impl ExplainedDelivery {
+    /// Returns why the delivery died while it waited, if its stored `reason` is misleading. An expired event is stored
+    /// as a permanent failure, and the end of the wait at a disabled destination as the end of the retry window.
+    pub fn describe_death_while_waiting(&self, reason: DeathReason) -> Option<&'static str> {
+        let failure = self.attempts.last()?.failure.as_ref()?;
+        match reason {
+            _ if failure.cause() != Cause::Expired => None,
+            DeathReason::Permanent if self.attempts.iter().all(|attempt| attempt.not_sent) => {
+                Some("the event expired unsent")
+            }
+            DeathReason::Permanent => Some("the event expired before it could be sent again"),
+            // Stored records differ only in their message, which the node wrote itself.
+            DeathReason::WindowExhausted if failure.why.contains("disabled") => {
+                Some("it waited too long at a disabled destination")
+            }
+            DeathReason::WindowExhausted | DeathReason::AttemptsExhausted | DeathReason::Unspecified => None,
+        }
     }
 }

@@ -44,15 +44,7 @@ pub(super) async fn show(request: &ConsoleRequest, id: &str) -> PageResult {
         1 => Some("Replay event".to_owned()),
         count => Some(format!("Replay to all {count} destinations")),
     };
-    let mut entries = timeline::build_entries(&event, &explained, forms);
-    for delivery in &explained.deliveries {
-        if let Some(earlier) = delivery.possibly_dead_predecessor()
-            && let Ok((_, found)) = load_event_and_explanation(request, earlier).await
-            && let Some(dead) = delivery.dead_letter_in(&found)
-        {
-            entries.push(timeline::held_by_dead_letter_entry(&dead.destination, earlier));
-        }
-    }
+    let entries = timeline::build_entries(&event, &explained, forms);
     let payload = sent_request::visible_payload(&event);
     let page = EventPage {
         href: request.object_url("events", id),

@@ -4,7 +4,7 @@
 use prost_types::Timestamp;
 use pushrail_api::v1::next_step::{self, Step};
 use pushrail_api::v1::{
-    Attempt, Cause, DeathReason, DecisionReason, Delivery, Event, ExplainEventResponse, ExplainedDelivery,
+    Attempt, DeathReason, DecisionReason, Delivery, Event, ExplainEventResponse, ExplainedDelivery,
     RoutingDecision,
 };
 
@@ -101,13 +101,6 @@ pub(super) fn build_entries(
         .into_iter()
         .chain(later)
         .collect()
-}
-
-/// Returns the entry that says what to do about the dead letter of an `earlier` event, which holds back this one.
-pub(super) fn held_by_dead_letter_entry(destination: &str, earlier: &str) -> TimelineEntry {
-    let state = BadgeStyle::Waiting.badge(format!("{destination}: held back"));
-    let line = format!("Event {earlier} is a dead letter. Replay or discard it to release this event.");
-    TimelineEntry::new(None, state, line).into_upcoming()
 }
 
 fn routing_entry(event: &Event, explanation: &ExplainEventResponse) -> TimelineEntry {
@@ -290,15 +283,10 @@ fn next_attempt_entry(delivery: &Delivery, next: &next_step::Attempt) -> Timelin
     entry
 }
 
-/// Describes why a delivery is dead. An event that expired is stored as a permanent failure.
-fn describe_death(explained: &ExplainedDelivery, reason: DeathReason) -> &'static str {
-    let failure = explained.attempts.last().and_then(|last| last.failure.as_ref());
-    if reason != DeathReason::Permanent || failure.is_none_or(|failure| failure.cause() != Cause::Expired) {
-        display::describe_dead_letter_reason(reason)
-    } else if explained.attempts.iter().all(|attempt| attempt.not_sent) {
-        "The event expired unsent."
-    } else {
-        "The event expired before it could be sent again."
+fn describe_death(explained: &ExplainedDelivery, reason: DeathReason) -> String {
+    match explained.describe_death_while_waiting(reason) {
+        Some(phrase) => display::to_sentence(phrase),
+        None => display::describe_dead_letter_reason(reason).to_owned(),
     }
 }
 
@@ -313,6 +301,13 @@ fn next_step_entry(explained: &ExplainedDelivery) -> Option<TimelineEntry> {
             "This delivery's attempts are no longer stored.",
         ),
         Step::Attempt(next) => next_attempt_entry(delivery, next),
+        Step::Waiting(first) if !first.dead_letter.is_empty() => {
+            let line = format!(
+                "Event {} is a dead letter. Replay or discard it to release this event.",
+                first.event
+            );
+            TimelineEntry::new(None, badge(BadgeStyle::Waiting, "held back"), line).into_upcoming()
+        }
         Step::Waiting(first) => {
             let line = format!(
                 "Event {} has the same ordering key and must be delivered first.",

@@ -16,7 +16,8 @@ use pushrail_model::delivery::{DeliveryKey, DeliveryState, NEVER};
 use pushrail_model::destination::{Destination, DestinationState};
 use pushrail_model::health::LatestAttempts;
 use pushrail_model::hint::QueueKey;
-use pushrail_model::ids::{EventSeq, TenantNo};
+use pushrail_model::ids::{DeliveryId, EventId, EventSeq, TenantNo};
+use pushrail_model::outcome::Cause;
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::convert;
@@ -36,9 +37,11 @@ const SLOWED_FOR_MAX: Span = Span::from_secs(90);
 pub(crate) struct Wait {
     pub(crate) reason: WaitReason,
     pub(crate) until: Option<Timestamp>,
+    /// The dead letter that holds the delivery back, and when it became one.
+    pub(crate) dead_letter: Option<(DeliveryId, Timestamp)>,
 }
 
-/// Returns what a delivery waits for. If that is an earlier event, only the time of its next attempt is set.
+/// Returns what a delivery waits for.
 pub(crate) fn for_delivery(
     view: &dyn StoreReader,
     explained: &ExplainedDelivery,
@@ -46,6 +49,9 @@ pub(crate) fn for_delivery(
     now: Timestamp,
 ) -> Result<Wait, StoreError> {
     let ExplainedDelivery { key, destination, .. } = explained;
+    if let Some(earlier) = explained.blocked_by {
+        return wait_for_earlier_event(view, explained, earlier, now);
+    }
     let (DeliveryState::Scheduled { due }, DestinationState::Active) =
         (explained.delivery.state, &destination.state)
     else {
@@ -53,21 +59,12 @@ pub(crate) fn for_delivery(
     };
     let wait = |reason, until: Timestamp| {
         let until = (now < until && until < NEVER).then_some(until);
-        Ok(Wait { reason, until })
+        Ok(Wait {
+            reason,
+            until,
+            dead_letter: None,
+        })
     };
-    if let Some(earlier) = explained.blocked_by {
-        let earlier = delivery::delivery(
-            view,
-            &DeliveryKey {
-                seq: earlier.seq,
-                ..*key
-            },
-        )?;
-        return match earlier.map(|earlier| earlier.state) {
-            Some(DeliveryState::Scheduled { due }) => wait(WaitReason::Unspecified, due),
-            _ => Ok(Wait::default()),
-        };
-    }
     if jobs::holding_recovery(view, key, &explained.delivery)?.is_some() {
         return wait(WaitReason::Recovery, NEVER);
     }
@@ -83,6 +80,34 @@ pub(crate) fn for_delivery(
         let (reason, until) = wait_in_queue(view, explained, due, allowed_at, now)?;
         wait(reason, until)
     }
+}
+
+/// Returns the time of the next attempt of the earlier `event` that a delivery waits for, or that event's dead letter.
+fn wait_for_earlier_event(
+    view: &dyn StoreReader,
+    explained: &ExplainedDelivery,
+    event: EventId,
+    now: Timestamp,
+) -> Result<Wait, StoreError> {
+    let mut wait = Wait::default();
+    let key = DeliveryKey {
+        seq: event.seq,
+        ..explained.key
+    };
+    let Some(earlier) = delivery::delivery(view, &key)? else {
+        return Ok(wait);
+    };
+    if let DeliveryState::Dead { at, .. } = earlier.state {
+        let id = DeliveryId {
+            event,
+            destination_index: earlier.destination_index,
+        };
+        wait.dead_letter = Some((id, at));
+    } else if let DeliveryState::Scheduled { due } = earlier.state {
+        let is_active = explained.destination.state == DestinationState::Active;
+        wait.until = (is_active && now < due && due < NEVER).then_some(due);
+    }
+    Ok(wait)
 }
 
 /// Returns why a due delivery waits at a working destination.
@@ -210,7 +235,11 @@ fn estimate_earlier_pacer(
         // Only events from before the last success are failing.
         return Ok(Pacer::default());
     }
-    let read = records.iter().filter(|record| record.attempt.was_sent()).count();
+    // The counter includes all failures except expiries, even those without a request.
+    let read = records
+        .iter()
+        .filter(|record| record.attempt.cause() != Some(Cause::Expired))
+        .count();
     let failures = latest.failures.saturating_sub(read as u64) / u64::from(batch_size(&oldest.attempt));
     Ok(Pacer::from_breaker(CircuitBreaker::from_failures(
         failures,

@@ -3,8 +3,9 @@
 use prost_types::Timestamp;
 use pushrail_api::v1;
 use pushrail_machine::store::Direction;
-use pushrail_model::event::EventType;
+use pushrail_model::limits::LIST_PATTERNS_MAX;
 use pushrail_model::outcome::Cause;
+use pushrail_model::route::Patterns;
 use pushrail_model::time;
 
 use crate::convert;
@@ -52,12 +53,20 @@ pub(super) fn parse_status(status: u32) -> Result<Option<u16>, ApiError> {
     }
 }
 
-/// Parses an event type; empty means any.
-pub(super) fn parse_event_type(text: &str) -> Result<Option<EventType>, ApiError> {
-    match text {
-        "" => Ok(None),
-        text => parse::id("event_type", text).map(Some),
+/// Parses patterns of event types that are separated by commas; empty means any.
+pub(super) fn parse_event_type(text: &str) -> Result<Option<Patterns>, ApiError> {
+    if text.is_empty() {
+        return Ok(None);
     }
+    let count = text.split(',').count();
+    if count > LIST_PATTERNS_MAX {
+        let reason = format!("must have at most {LIST_PATTERNS_MAX} patterns, got {count}");
+        return Err(ApiError::invalid("event_type", reason));
+    }
+    let patterns = text
+        .split(',')
+        .map(|pattern| parse::id("event_type", pattern.trim()));
+    patterns.collect::<Result<_, _>>().map(Patterns::new)
 }
 
 /// Parses an id; empty means any.

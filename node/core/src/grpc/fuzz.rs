@@ -130,9 +130,10 @@ fn list_all(
             failed_only: false,
             include_cancelled: false,
             include_excluded: false,
+            event_type: None,
         };
         positions.extend(
-            replays::count_deliveries(read, tenant_key, destination, filter, 2, from, 1)
+            replays::count_deliveries(read, tenant_key, destination, &filter, 2, from, 1)
                 .unwrap()
                 .next,
         );

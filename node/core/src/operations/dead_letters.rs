@@ -135,6 +135,13 @@ impl ApiOperations {
     ) -> Result<(JobWithDestination, ConsistencyToken), ApiError> {
         let tenant = command.tenant.clone();
         let format = query::data_format(&self.replica().view())?;
+        if command.event_type.is_some() && format < FORMAT_V4 {
+            return Err(ApiError::FieldNeedsFormat {
+                field: "event_type",
+                needed: FORMAT_V4,
+                current: format,
+            });
+        }
         command.follow |= command.kind != JobKind::Discard && format >= FORMAT_V3;
         // Earlier formats cannot store this count, so only the response has it.
         let unstored = (format < FORMAT_V4).then(|| std::mem::take(&mut command.private_skipped));

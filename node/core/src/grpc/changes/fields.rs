@@ -220,11 +220,17 @@ fn object_fields(image: &ObjectState) -> Vec<(&'static str, String)> {
             taken,
             passed,
             window,
+            event_type,
             retransform,
         } => job_fields(*kind, *cause, *state, *total)
             .into_iter()
             .chain([("taken", taken.to_string()), ("passed", passed.to_string())])
             .chain(window.iter().flat_map(job_window_fields))
+            .chain(
+                event_type
+                    .iter()
+                    .map(|patterns| ("event_type", patterns.to_string())),
+            )
             .chain(retransform.then(|| ("retransform", "true".to_owned())))
             .collect(),
     }
@@ -378,6 +384,7 @@ mod tests {
                 taken,
                 passed: 0,
                 window: None,
+                event_type: None,
                 retransform: false,
             })
         };

@@ -3,9 +3,11 @@
 
 use pushrail_api::v1::{CountDeadLettersRequest, CountDeadLettersResponse, DeadLetterPart};
 use pushrail_machine::query::{config, dead_letters};
-use pushrail_machine::store::StoreReader;
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::limits;
+use pushrail_model::outcome::Cause;
+use pushrail_model::route::Patterns;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::{Span, Timestamp};
@@ -32,6 +34,7 @@ pub(super) async fn count(
     let parts = validate_interval_count(&mut validator, request.parts);
     let (tenant, destination) = validator.into_result(tenant.zip(destination))?;
     let cause = filter::parse_cause(request.cause)?;
+    let event_type = filter::parse_event_type(&request.event_type)?;
     let freshness = parse::freshness(request.consistency.as_ref())?;
     let token_filter = CountDeadLettersRequest {
         page_token: String::new(),
@@ -60,7 +63,15 @@ pub(super) async fn count(
         };
         let scope = (scope.0, scope.1, destination.number);
         let span = (since, until, parts);
-        let counts = dead_letters::histogram(view, scope, cause, span, after, limits::COUNT_READS_MAX)?;
+        let counts = dead_letters::histogram(
+            view,
+            scope,
+            cause,
+            event_type.as_ref(),
+            span,
+            after,
+            limits::COUNT_READS_MAX,
+        )?;
         Ok(Some((since, until, Some(counts))))
     };
     let queried = operations.query_tenant(freshness, &tenant, query).await?;
@@ -83,6 +94,37 @@ pub(super) async fn count(
         applied: queried.token.to_string(),
         age: queried.age.and_then(convert::length),
     })
+}
+
+/// Counts a destination's dead letters of some event types, for which no counters are stored. Returns `None` if there
+/// are too many dead letters to read, or if the destination does not exist.
+pub(super) fn count_by_event_type(
+    view: &dyn StoreReader,
+    tenant: &Tenant,
+    destination: &DestinationId,
+    cause: Option<Cause>,
+    patterns: &Patterns,
+) -> Result<Option<u64>, StoreError> {
+    let Some(destination) = config::destination(view, tenant, destination)? else {
+        return Ok(None);
+    };
+    let scope = (
+        Partition::for_tenant(&tenant.id),
+        tenant.number,
+        destination.number,
+    );
+    let span = (Timestamp::ZERO, Timestamp::MAX, 1);
+    let counts = dead_letters::histogram(
+        view,
+        scope,
+        cause,
+        Some(patterns),
+        span,
+        None,
+        limits::COUNT_READS_MAX,
+    )?;
+    let total = counts.parts.iter().map(|(_, dead)| dead).sum();
+    Ok(counts.next.is_none().then_some(total))
 }
 
 /// Validates the number of parts that the time range is divided into. 0 selects the default.

@@ -17,9 +17,11 @@ use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
+use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::convert;
+use crate::grpc::dead_letters::count::count_by_event_type;
 use crate::grpc::filter;
 use crate::operations::ApiOperations;
 use crate::operations::dead_letters::JobWithDestination;
@@ -58,21 +60,35 @@ pub(in crate::grpc) async fn start(
     if request.refilter && kind != JobKind::Replay {
         return Err(ApiError::invalid("refilter", "applies only to replay jobs"));
     }
+    let cause = cause?;
+    let event_type = filter::parse_event_type(&request.event_type)?;
+    let total = match event_type.clone() {
+        None => None,
+        Some(patterns) => {
+            let destination = destination.clone();
+            let query = move |view: &dyn StoreReader, tenant: &Tenant| {
+                count_by_event_type(view, tenant, &destination, cause, &patterns)
+            };
+            let counted = operations.query_tenant_until(Freshness::Linearizable, deadline, &tenant, query);
+            counted.await?.value
+        }
+    };
     let command = StartJob {
         tenant: tenant.clone(),
         kind,
         destination: Some(destination),
-        cause: cause?,
+        cause,
         legacy_actor: String::new(),
         request_id,
         actor: Some(actor),
         window: None,
         rate,
-        total: None,
+        total,
         retransform: request.retransform,
         refilter: request.refilter,
         follow: false,
         private_skipped: 0,
+        event_type,
     };
     let (job, token) = operations.start_job(command, deadline).await?;
     Ok(StartDeadLetterJobResponse {
@@ -282,6 +298,11 @@ pub(in crate::grpc) fn job_to_proto(tenant: &TenantId, named: &JobWithDestinatio
         }),
         skipped: job.skipped.map(skipped_counts_to_proto),
         private_skipped: job.private_skipped,
+        event_type: job
+            .event_type
+            .as_ref()
+            .map(ToString::to_string)
+            .unwrap_or_default(),
     }
 }
 

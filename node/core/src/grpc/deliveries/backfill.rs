@@ -141,6 +141,7 @@ pub(super) async fn start(
         refilter: false,
         follow: true,
         private_skipped: 0,
+        event_type: None,
     };
     let (job, token) = operations.start_job(command, deadline).await?;
     Ok(BackfillDeliveriesResponse {
@@ -165,8 +166,9 @@ fn time_range_to_log_positions(
         failed_only: false,
         include_cancelled: false,
         include_excluded: false,
+        event_type: None,
     };
-    let window = replays::resolve_window(view, (Partition::for_tenant(&tenant.id), tenant.number), filter)?;
+    let window = replays::resolve_window(view, (Partition::for_tenant(&tenant.id), tenant.number), &filter)?;
     Ok(Some((destination.number, window)))
 }
 

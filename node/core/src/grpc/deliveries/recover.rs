@@ -78,6 +78,7 @@ pub(super) async fn start(
         refilter: request.refilter,
         follow: true,
         private_skipped: 0,
+        event_type: None,
     };
     // Order: start the job before resuming the destination. If the job is rejected, nothing has changed. The job's
     // outcome also includes the deliveries that are sent as soon as the destination is resumed.

@@ -71,6 +71,7 @@ pub(super) async fn count(
         failed_only: request.failed_only,
         include_cancelled: request.retransform && !request.failed_only,
         include_excluded: request.refilter && !request.failed_only,
+        event_type: filter::parse_event_type(&request.event_type)?,
     };
     let query = move |view: &dyn StoreReader, tenant: &Tenant| {
         let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
@@ -78,7 +79,7 @@ pub(super) async fn count(
             return Ok(None);
         };
         let reads = limits::COUNT_READS_MAX;
-        replays::count_deliveries(view, tenant_key, number, filter, parts, after.as_deref(), reads).map(Some)
+        replays::count_deliveries(view, tenant_key, number, &filter, parts, after.as_deref(), reads).map(Some)
     };
     let queried = operations.query_tenant(freshness, &tenant, query).await?;
     let counted = queried
@@ -125,7 +126,9 @@ pub(super) async fn start(
         failed_only: request.failed_only,
         include_cancelled: request.retransform && !request.failed_only,
         include_excluded: request.refilter && !request.failed_only,
+        event_type: filter::parse_event_type(&request.event_type)?,
     };
+    let event_type = filter.event_type.clone();
     let CountedWindow {
         window,
         total,
@@ -133,7 +136,7 @@ pub(super) async fn start(
     } = {
         let destination = destination.clone();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
-            time_range_to_log_positions(view, tenant, destination.as_ref(), filter)
+            time_range_to_log_positions(view, tenant, destination.as_ref(), &filter)
         };
         // Read linearizably, so that the replay includes every event that was acknowledged before this call.
         let found = operations.query_tenant_until(Freshness::Linearizable, deadline, &tenant, query);
@@ -155,6 +158,7 @@ pub(super) async fn start(
         total,
         follow: false,
         private_skipped,
+        event_type,
     };
     let (job, token) = operations.start_job(command, deadline).await?;
     Ok(ReplayDeliveriesResponse {
@@ -198,6 +202,7 @@ pub(super) async fn start_retry_all_job(
         refilter: false,
         follow: false,
         private_skipped: 0,
+        event_type: None,
     };
     let (job, token) = operations.start_job(command, deadline).await?;
     Ok(RetryAllDeliveriesResponse {
@@ -266,7 +271,7 @@ fn time_range_to_log_positions(
     view: &dyn StoreReader,
     tenant: &Tenant,
     destination: Option<&DestinationId>,
-    filter: ReplaySelection,
+    filter: &ReplaySelection,
 ) -> Result<Option<CountedWindow>, StoreError> {
     let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
     let Some(number) = find_destination_number(view, tenant, destination)? else {

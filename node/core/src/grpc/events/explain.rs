@@ -147,6 +147,10 @@ pub(in crate::grpc) fn explain_delivery(
     let share = EXCERPTS_BYTES_TARGET / attempts.max(1);
     let excerpt_bytes = share.clamp(EXCERPT_BYTES_MIN, limits::EXCERPT_FAILED_BYTES_MAX);
     let owner = context.ownership;
+    let is_removed = matches!(
+        explained_delivery.destination.state,
+        DestinationState::Removed { .. }
+    );
     ExplainedDelivery {
         delivery: Some(convert::delivery_to_proto(
             id,
@@ -172,11 +176,8 @@ pub(in crate::grpc) fn explain_delivery(
             .collect(),
         next: Some(NextStep {
             step: Some(match explained_delivery.blocked_by {
-                Some(event) => Step::Waiting(next_step::Waiting {
-                    event: event.to_string(),
-                    until: context.wait.until.and_then(convert::moment),
-                }),
-                None => determine_next_step(
+                Some(event) if !is_removed => waiting_step(event, context),
+                Some(_) | None => determine_next_step(
                     &explained_delivery.delivery,
                     &explained_delivery.destination,
                     context,
@@ -290,6 +291,17 @@ fn determine_next_step(delivery: &Delivery, destination: &Destination, context: 
     })
 }
 
+fn waiting_step(earlier: EventId, context: &DestinationContext) -> Step {
+    let (dead_letter, died) = context.wait.dead_letter.unzip();
+    let kept_until = died.map(|died| died.plus(context.retention.dead_letters()));
+    Step::Waiting(next_step::Waiting {
+        event: earlier.to_string(),
+        until: context.wait.until.and_then(convert::moment),
+        dead_letter: dead_letter.map(|id| id.to_string()).unwrap_or_default(),
+        dead_letter_kept_until: kept_until.and_then(convert::moment),
+    })
+}
+
 fn cancelled_step(at: Option<Timestamp>, removed: Timestamp, by: &str) -> Step {
     Step::Cancelled(next_step::Cancelled {
         at: at.and_then(convert::moment),
@@ -331,6 +343,7 @@ mod tests {
             content: PayloadState::Plain,
             transformed_by: None,
             tracked_by: None,
+            waiting_since: None,
         }
     }
 
