@@ -7,6 +7,7 @@ use harness::response_script::ResponseScript;
 use pushrail_api::v1;
 
 use crate::retention::set_clocks_seconds_ahead;
+use crate::terminal::{CliTerminal, assert_contains};
 use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 const HOUR: i64 = 3600;
@@ -79,5 +80,13 @@ async fn failing_destination_is_auto_disabled() {
     // destination then becomes a dead letter.
     set_clocks_seconds_ahead(&mut env, 15 * 24 * HOUR).await;
     wait_for_delivery_state(&env.api(), &held, v1::DeliveryState::Dead).await;
+    let terminal = CliTerminal::new(&mut env);
+    let explain = format!("pushrail events explain {held}");
+    for command in [format!("pushrail dlq show $({explain} -o name)"), explain] {
+        let text = terminal.wait_for_output(&command, "dead since").await;
+        assert_contains(&text, "it waited too long at a disabled destination");
+        assert_eq!(text.matches("stayed disabled").count(), 1, "{text}");
+        assert!(!text.contains("window"), "{text}");
+    }
     env.cluster.assert_no_crashes();
 }

@@ -91,6 +91,22 @@ async fn import_is_idempotent_over_cli_and_http() {
         field_values(&partly["results"], "outcome"),
         json!(["skipped", "created"])
     );
+
+    let terminal = CliTerminal::new(&mut env);
+    let schema = json!({ "properties": { "type": { "enum": ["batch.done"] }, "id": { "example": 7 } } });
+    let body = json!({ "content": { "application/json": { "schema": schema } } });
+    let document = json!({ "webhooks": { "batch_done": { "post": { "requestBody": body } } } });
+    std::fs::write(home.join("batch.json"), document.to_string()).unwrap();
+    let import = "pushrail event-types import batch.json";
+    let warning = terminal.run_ok(&format!("{import} 2>&1 >/dev/null"));
+    assert_contains(&warning, "batch_done: its schema names the type `batch.done`");
+    let renamed = terminal.run_expecting_code(0, &format!("{import} --names-from-schema"));
+    assert_contains(&renamed, "`batch_done` is still registered");
+    let stored = terminal.run_json("pushrail event-types get batch.done");
+    assert_eq!(
+        stored["event_type"]["example"],
+        json!({ "id": 7, "type": "batch.done" })
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

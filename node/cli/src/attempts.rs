@@ -115,7 +115,7 @@ pub(crate) async fn run(session: &mut Session, command: AttemptsCommand) -> Resu
         since,
         until,
         order: list.filters.period.order(),
-        event_type: list.filters.event_type.unwrap_or_default(),
+        event_type: list.filters.event_type.to_proto(),
         consistency: Some(list.fresh.consistency),
         ..list.attempt_filters.into_request()
     };

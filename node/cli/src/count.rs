@@ -11,6 +11,7 @@ use serde_json::json;
 
 use crate::dlq::outcome;
 use crate::error::CliError;
+use crate::node_release::client_for_job;
 use crate::resource::StateFreshness;
 use crate::session::{CommandOutput, ErrorContext as _, Session};
 use crate::times::{self, TimeFormatter};
@@ -24,9 +25,10 @@ pub(crate) async fn print_range_replay_counts(
     request: CountReplayRequest,
     rate_limit: u32,
 ) -> Result<(), CliError> {
+    let client = client_for_job(session, &request.tenant, &request.event_type).await?;
     let mut counted = CountReplayResponse::default();
     loop {
-        let response = session.client.count_replay(CountReplayRequest {
+        let response = client.count_replay(CountReplayRequest {
             page_token: counted.next_page_token.clone(),
             ..request.clone()
         });
@@ -53,9 +55,10 @@ pub(crate) async fn print_dead_letter_counts(
     request: CountDeadLettersRequest,
     rate_limit: u32,
 ) -> Result<(), CliError> {
+    let client = client_for_job(session, &request.tenant, &request.event_type).await?;
     let mut counted = CountReplayResponse::default();
     loop {
-        let response = session.client.count_dead_letters(CountDeadLettersRequest {
+        let response = client.count_dead_letters(CountDeadLettersRequest {
             page_token: counted.next_page_token.clone(),
             ..request.clone()
         });

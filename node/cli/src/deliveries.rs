@@ -1,6 +1,7 @@
-//! `pushrail deliveries`: lists, retries, replays and backfills deliveries, and recovers a destination.
+//! `pushrail deliveries`: lists, shows, retries, replays and backfills deliveries, and recovers a destination.
 
 mod backfill;
+mod get;
 mod recover;
 mod replay;
 mod retry;
@@ -53,6 +54,9 @@ pub(crate) enum DeliveriesCommand {
     /// List a tenant's deliveries, newest event first
     #[command(after_help = LIST_EXAMPLES)]
     List(ListArgs),
+    /// Show a delivery with its attempts and what happens next
+    #[command(alias = "show")]
+    Get(get::GetArgs),
     /// Immediately send deliveries that are waiting for a retry. Select them by ID or by destination
     #[command(after_help = RETRY_EXAMPLES)]
     Retry(retry::RetryArgs),
@@ -75,7 +79,7 @@ pub(crate) struct ListArgs {
     /// Only deliveries to this destination
     #[arg(long, value_parser = parse_non_empty)]
     destination: Option<String>,
-    /// Only deliveries in this state
+    /// Only deliveries in this state. `failed` means `dead`, and `waiting` means `scheduled`
     #[arg(long, value_parser = filter_args::state())]
     state: Option<DeliveryState>,
     #[command(flatten)]
@@ -89,6 +93,7 @@ pub(crate) struct ListArgs {
 pub(crate) async fn run(session: &mut Session, command: DeliveriesCommand) -> Result<(), CliError> {
     match command {
         DeliveriesCommand::List(list) => self::list(session, list).await,
+        DeliveriesCommand::Get(get) => get::run(session, get).await,
         DeliveriesCommand::Retry(retry) => retry::run(session, retry).await,
         DeliveriesCommand::Replay(replay) => replay::run(session, replay).await,
         DeliveriesCommand::Recover(recover) => recover::run(session, recover).await,
@@ -103,7 +108,7 @@ async fn list(session: &Session, list: ListArgs) -> Result<(), CliError> {
         destination: list.destination.unwrap_or_default(),
         state: i32::from(list.state.unwrap_or_default()),
         order: list.filters.period.order(),
-        event_type: list.filters.event_type.unwrap_or_default(),
+        event_type: list.filters.event_type.to_proto(),
         since,
         until,
         consistency: Some(list.fresh.consistency),

@@ -65,6 +65,7 @@ pub(crate) enum DestinationsCommand {
     #[command(after_help = CREATE_EXAMPLES)]
     Create(Box<create::CreateArgs>),
     /// Show a destination
+    #[command(alias = "show")]
     Get {
         /// Also show the response rules, which determine whether a failed attempt is retried
         #[arg(long)]

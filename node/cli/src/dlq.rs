@@ -34,7 +34,8 @@ Examples:
 const REPLAY_EXAMPLES: &str = "\
 Examples:
   pushrail dlq replay --tenant acme dlv_…
-  pushrail dlq replay --tenant acme --all --destination shop --wait";
+  pushrail dlq replay --tenant acme --all --destination shop --wait
+  pushrail dlq replay --tenant acme --all --destination shop --type 'order.*'";
 const DISCARD_EXAMPLES: &str = "\
 Examples:
   pushrail dlq discard --tenant acme dlv_… --yes
@@ -56,6 +57,7 @@ pub(crate) enum DlqCommand {
     #[command(after_help = LIST_EXAMPLES)]
     List(ListArgs),
     /// Show a dead letter with all its attempts
+    #[command(visible_alias = "get")]
     Show {
         /// ID of the delivery (dlv_…)
         #[arg(value_parser = parse_non_empty)]
@@ -137,6 +139,15 @@ pub(crate) struct DeadLetterSelection {
     /// exist
     #[arg(long, value_parser = filter_args::cause(), requires = "all", conflicts_with = "deliveries")]
     cause: Option<Cause>,
+    /// Only events whose type matches this pattern, such as order.paid or 'order.*'. Can be repeated. Requires --all
+    #[arg(
+        long = "type",
+        value_name = "PATTERN",
+        value_parser = parse_non_empty,
+        requires = "all",
+        conflicts_with = "deliveries"
+    )]
+    event_types: Vec<String>,
     /// Wait for the job to finish, and print its progress
     #[arg(long, requires = "all", conflicts_with = "deliveries")]
     wait: bool,
@@ -182,6 +193,7 @@ pub(crate) async fn run(session: &mut Session, command: DlqCommand) -> Result<()
                 tenant: selection.tenant.tenant,
                 destination: selection.destination.unwrap_or_default(),
                 cause: i32::from(selection.cause.unwrap_or_default()),
+                event_type: selection.event_types.join(","),
                 ..CountDeadLettersRequest::default()
             };
             count::print_dead_letter_counts(session, request, selection.rate_limit.unwrap_or_default()).await
@@ -232,7 +244,7 @@ async fn list_dead_letters(session: &Session, list: ListArgs) -> Result<(), CliE
         cause: i32::from(list.cause.unwrap_or_default()),
         status: list.status.unwrap_or_default(),
         order: list.filters.period.order(),
-        event_type: list.filters.event_type.unwrap_or_default(),
+        event_type: list.filters.event_type.to_proto(),
         since,
         until,
         consistency: Some(list.fresh.consistency),
@@ -281,6 +293,7 @@ async fn start_job(
         rerun,
         destination: selection.destination.unwrap_or_default(),
         cause: selection.cause.unwrap_or_default(),
+        event_type: selection.event_types.join(","),
         rate_limit: selection.rate_limit.unwrap_or_default(),
     };
     jobs::start_job(session, new_job, selection.wait, &selection.request).await
@@ -301,7 +314,7 @@ fn print_dead_letter(session: &Session, response: &GetDeadLetterResponse) -> Res
     text.push_str(&format!(
         "died       {}: {}\n",
         session.times.format_with_relative(letter.died),
-        format::describe_dead_letter_reason(letter.reason)
+        explain::describe_death(&response.story.clone().unwrap_or_default(), letter.reason())
     ));
     text.push_str(&format!(
         "kept until {}\n\n",
@@ -410,7 +423,13 @@ mod tests {
 
         assert!(read("dlv_1 dlv_2").is_ok());
         assert!(read("--all --destination hook --cause auth --wait").is_ok());
-        for ignored in ["--destination hook", "--cause auth", "--wait", "--rate-limit 5"] {
+        for ignored in [
+            "--destination hook",
+            "--cause auth",
+            "--type a.*",
+            "--wait",
+            "--rate-limit 5",
+        ] {
             assert!(read(&format!("{ignored} dlv_1")).is_err(), "{ignored}");
         }
     }

@@ -58,6 +58,7 @@ Examples:
         request: RequestIdFlag,
     },
     /// Show a registered event type; -o json includes its whole schema
+    #[command(alias = "show")]
     Get {
         /// The type's name
         #[arg(value_parser = parse_non_empty)]

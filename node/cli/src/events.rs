@@ -48,6 +48,7 @@ Examples:
 Examples:
   pushrail events get evt_…
   pushrail events get evt_… --tenant acme --payload > payload.json")]
+    #[command(alias = "show")]
     Get {
         /// The ID of the event, or of one of its deliveries or attempts
         #[arg(value_parser = parse_non_empty)]
@@ -105,7 +106,7 @@ Examples:
 pub(crate) struct OptionalTenantFlag {
     /// Look only in this tenant [default: all tenants that your API key may read]
     #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_id_or_address)]
-    tenant: Option<String>,
+    pub(crate) tenant: Option<String>,
 }
 
 /// The arguments of `events list`.
@@ -118,7 +119,7 @@ pub(crate) struct ListArgs {
     #[command(flatten)]
     tenant: TenantFlag,
     /// Only events whose type matches this pattern, such as 'order.*'. Can be repeated
-    #[arg(long = "type", value_name = "PATTERN", value_parser = parse_non_empty)]
+    #[arg(long = "type", value_name = "PATTERN", value_delimiter = ',', value_parser = parse_non_empty)]
     event_types: Vec<String>,
     /// Only events with this attribute, such as order=4711. Can be repeated
     #[arg(long = "attribute", value_name = "NAME=VALUE", value_parser = parse_name_value)]
@@ -130,7 +131,7 @@ pub(crate) struct ListArgs {
     #[arg(long)]
     unrouted: bool,
     /// Only events with this outcome. An event counts as `failed`, `waiting` or `cancelled` if any of its deliveries
-    /// has that outcome
+    /// has that outcome. `dead` means `failed`, and `scheduled` means `waiting`
     #[arg(long, value_parser = event_outcome())]
     outcome: Option<EventOutcome>,
     /// Only events that were accepted after the event with this ID
@@ -327,8 +328,7 @@ pub(crate) async fn run(session: &mut Session, command: EventsCommand) -> Result
                 }
             }
             session.print_output(&CommandOutput {
-                text: explain::render(&explanation, routes, &session.times.with_now(explanation.now))
-                    + &explain::describe_holding_dead_letters(session, &explanation).await,
+                text: explain::render(&explanation, routes, &session.times.with_now(explanation.now)),
                 json: json::from_explanation(&explanation),
                 names: explanation
                     .deliveries

@@ -3,12 +3,11 @@
 mod attempt;
 
 use pushrail_api::v1::{
-    Cause, DeathReason, DecisionReason, DestinationState, Event, ExplainEventRequest, ExplainEventResponse,
-    ExplainedDelivery, Owner, RoutingDecision, next_step,
+    DeathReason, DecisionReason, DestinationState, Event, ExplainEventResponse, ExplainedDelivery, Owner,
+    RoutingDecision, next_step,
 };
 
 use crate::explain::attempt::write_attempt;
-use crate::session::Session;
 use crate::times::TimeFormatter;
 use crate::{destinations, format, identity};
 
@@ -55,33 +54,6 @@ pub(crate) fn render(
     for delivery in &explanation.deliveries {
         text.push('\n');
         write_delivery(&mut text, &event.tenant, delivery, times);
-    }
-    text
-}
-
-/// Looks up the earlier events that hold back this one, and returns advice for each that is a dead letter.
-pub(crate) async fn describe_holding_dead_letters(
-    session: &Session,
-    explanation: &ExplainEventResponse,
-) -> String {
-    let tenant = explanation.event.as_ref().map_or("", |event| &event.tenant);
-    let mut text = String::new();
-    for delivery in &explanation.deliveries {
-        let Some(earlier) = delivery.possibly_dead_predecessor() else {
-            continue;
-        };
-        let request = ExplainEventRequest {
-            tenant: tenant.to_owned(),
-            event: earlier.to_owned(),
-            consistency: None,
-        };
-        if let Ok(found) = session.client.explain_event(request).await
-            && let Some(dead) = delivery.dead_letter_in(&found)
-        {
-            text.push_str(&format!(
-"\n{earlier} is a dead letter at {}, and holds back this event until you replay or discard it: \
-                 pushrail dlq replay {} --tenant {tenant}\n", dead.destination, dead.delivery));
-        }
     }
     text
 }
@@ -284,8 +256,16 @@ fn describe_next_step(tenant: &str, explained: &ExplainedDelivery, times: &TimeF
                 (_, None) => String::new(),
                 (_, until) => format!(", which is due at {}", times.format_with_relative(until)),
             };
+            let hold = match waiting.dead_letter.as_str() {
+                "" => String::new(),
+                id => format!(
+                    "; that event is a dead letter, and holds back this one until it is replayed, is discarded or \
+                     expires at {}; to replay it: pushrail dlq replay {id} --tenant {tenant}",
+                    times.format_time(waiting.dead_letter_kept_until)
+                ),
+            };
             format!(
-                "waiting for {}, an earlier event with the same ordering key{note}",
+                "waiting for {}, an earlier event with the same ordering key{note}{hold}",
                 waiting.event
             )
         }
@@ -357,16 +337,11 @@ fn describe_next_step(tenant: &str, explained: &ExplainedDelivery, times: &TimeF
     }
 }
 
-/// Describes why a delivery is dead. An event that expired is stored as a permanent failure.
-fn describe_death(explained: &ExplainedDelivery, reason: DeathReason) -> &'static str {
-    let failure = explained.attempts.last().and_then(|last| last.failure.as_ref());
-    if reason != DeathReason::Permanent || failure.is_none_or(|failure| failure.cause() != Cause::Expired) {
-        format::describe_dead_letter_reason(reason.into())
-    } else if explained.attempts.iter().all(|attempt| attempt.not_sent) {
-        "the event expired unsent"
-    } else {
-        "the event expired before it could be sent again"
-    }
+/// Describes why a delivery is dead.
+pub(crate) fn describe_death(explained: &ExplainedDelivery, reason: DeathReason) -> &'static str {
+    explained
+        .describe_death_while_waiting(reason)
+        .unwrap_or_else(|| format::describe_dead_letter_reason(reason.into()))
 }
 
 /// Returns a remark to print if the delivery's next attempt is blocked or may already be running. Attempts are recorded

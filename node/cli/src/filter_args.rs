@@ -11,11 +11,25 @@ use crate::session::Session;
 /// The flags that filter a list by event type and time range, and set its sort order.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct FilterArgs {
-    /// Only events of this type
-    #[arg(long = "type", value_name = "TYPE", value_parser = parse_non_empty)]
-    pub(crate) event_type: Option<String>,
+    #[command(flatten)]
+    pub(crate) event_type: EventTypeFlag,
     #[command(flatten)]
     pub(crate) period: TimeRangeFlags,
+}
+
+/// The `--type` flag, which selects events by their type.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct EventTypeFlag {
+    /// Only events whose type matches this pattern, such as order.paid or 'order.*'. Can be repeated
+    #[arg(long = "type", value_name = "PATTERN", value_parser = parse_non_empty)]
+    event_type: Vec<String>,
+}
+
+impl EventTypeFlag {
+    /// Returns the value of a request's `event_type` field.
+    pub(crate) fn to_proto(&self) -> String {
+        self.event_type.join(",")
+    }
 }
 
 /// The flags that filter a list by time range, and set its sort order.
@@ -66,17 +80,21 @@ pub(crate) fn parse_time_flag(
 }
 
 macro_rules! choices {
-    ($($name:ident, $choice:ty, $prefix:literal, $count:literal;)*) => {
+    ($($name:ident, $choice:ty, $prefix:literal, $count:literal, $synonyms:expr;)*) => {
         $(
             /// Returns a parser for an API enum. It accepts the names that tables and JSON output show, and lists them
-            /// for shell completion.
+            /// for shell completion. It also accepts synonyms, which are the names that other commands use.
             pub(crate) fn $name() -> impl TypedValueParser<Value = $choice> {
+                const SYNONYMS: &[(&str, &str)] = &$synonyms;
                 let choices = (1..$count).filter_map(|number| <$choice>::try_from(number).ok());
                 let words = choices.map(|choice| {
                     let name = choice.as_str_name().trim_start_matches($prefix).to_lowercase();
-                    PossibleValue::new(name.replace('_', "-")).aliases([name.replace('_', " "), name])
+                    let synonym = SYNONYMS.iter().find(|pair| pair.1 == name).map(|pair| pair.0);
+                    PossibleValue::new(name.replace('_', "-")).aliases(synonym).aliases([name.replace('_', " "), name])
                 });
                 PossibleValuesParser::new(words).map(|word| {
+                    let synonym = SYNONYMS.iter().find(|pair| pair.0.eq_ignore_ascii_case(&word));
+                    let word = synonym.map_or(word.as_str(), |pair| pair.1);
                     let name = format!("{}{}", $prefix, word.to_uppercase().replace(['-', ' '], "_"));
                     <$choice>::from_str_name(&name).unwrap_or_default()
                 })
@@ -86,12 +104,12 @@ macro_rules! choices {
 }
 
 choices! {
-    cause, Cause, "CAUSE_", 32;
-    outcome, AttemptOutcome, "ATTEMPT_OUTCOME_", 8;
-    event_outcome, EventOutcome, "EVENT_OUTCOME_", 8;
-    state, DeliveryState, "DELIVERY_STATE_", 16;
-    health, HealthStatus, "HEALTH_STATUS_", 8;
-    group, StatsGroup, "STATS_GROUP_", 8;
+    cause, Cause, "CAUSE_", 32, [];
+    outcome, AttemptOutcome, "ATTEMPT_OUTCOME_", 8, [];
+    event_outcome, EventOutcome, "EVENT_OUTCOME_", 8, [("dead", "failed"), ("scheduled", "waiting")];
+    state, DeliveryState, "DELIVERY_STATE_", 16, [("failed", "dead"), ("waiting", "scheduled")];
+    health, HealthStatus, "HEALTH_STATUS_", 8, [];
+    group, StatsGroup, "STATS_GROUP_", 8, [("type", "kind")];
 }
 
 #[cfg(test)]

@@ -68,6 +68,7 @@ Examples:
   pushrail keys link --tenant acme --role reader --base-url https://events.example.com")]
     Link(LinkArgs),
     /// Show a key without its secret
+    #[command(alias = "show")]
     Get {
         /// The key's ID
         #[arg(value_parser = parse_non_empty)]

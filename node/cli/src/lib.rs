@@ -8,6 +8,7 @@ pub mod connection_args;
 pub mod doctor;
 pub mod error;
 pub mod format;
+pub mod missing_flags;
 pub mod ports;
 pub mod profile;
 pub mod session;
@@ -88,12 +89,14 @@ pub enum ClientCommand {
     /// Show delivery counts, success rate and latency
     Stats(stats::StatsArgs),
     /// Manage dead letters, which are deliveries that failed permanently or ran out of retries
+    #[command(alias = "dead-letters")]
     Dlq(dlq::DlqArgs),
     /// Manage background jobs that replay, retry or discard many deliveries
     Jobs(jobs::JobsArgs),
     /// List, export and verify the change log, which records who changed what and when
     Changes(changes::ChangesArgs),
     /// Show the destination types and their settings
+    #[command(alias = "destination-types")]
     Kinds(kinds::KindsArgs),
     /// Manage API keys and portal links
     Keys(keys::KeysArgs),

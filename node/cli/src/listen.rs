@@ -58,7 +58,7 @@ pub(crate) struct ListenOptions {
     #[arg(long, requires = "forward_to")]
     skip_verify: bool,
     /// Only events whose type matches this pattern, such as 'order.*'. Can be repeated
-    #[arg(long = "type", value_name = "PATTERN", value_parser = parse_non_empty)]
+    #[arg(long = "type", value_name = "PATTERN", value_delimiter = ',', value_parser = parse_non_empty)]
     event_types: Vec<String>,
     /// Start with events accepted at or after this time, such as 10m (ago) or 08:26 [default: now]
     #[arg(

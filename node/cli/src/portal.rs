@@ -31,6 +31,7 @@ pub struct PortalArgs {
 #[derive(Debug, Subcommand)]
 pub(crate) enum PortalCommand {
     /// Show the portal's settings
+    #[command(alias = "show")]
     Get {
         /// Write the logo image to stdout instead of showing the settings
         #[arg(long)]
@@ -67,7 +68,8 @@ pub(crate) struct UpdateArgs {
     #[arg(long, value_enum, ignore_case = true)]
     theme: Option<ThemeName>,
     /// The destination types that customers can add, separated by commas; the list replaces the previous one
-    #[arg(long, alias = "kind", value_name = "TYPES", value_delimiter = ',', value_parser = parse_non_empty)]
+    #[arg(long, aliases = ["kind", "type", "types"])]
+    #[arg(value_name = "TYPES", value_delimiter = ',', value_parser = parse_non_empty)]
     kinds: Vec<String>,
     /// Let customers add all destination types
     #[arg(long, conflicts_with = "kinds")]

@@ -54,6 +54,38 @@ pub(crate) fn format_retention(retention: &Retention) -> String {
     known.collect::<Vec<_>>().join(", ")
 }
 
+/// Returns a warning for each period that became shorter, which says what will be deleted and when.
+pub(crate) fn describe_deletions(before: &Retention, after: &Retention) -> Vec<String> {
+    let periods = [
+        ("attempts", before.attempts, after.attempts, ""),
+        (
+            "events and their payloads",
+            before.events,
+            after.events,
+            ", unless a waiting delivery or a dead letter needs them",
+        ),
+        ("dead letters", before.dead_letters, after.dead_letters, ""),
+        (
+            "idempotency keys",
+            before.idempotency_keys,
+            after.idempotency_keys,
+            ", and will no longer prevent duplicates",
+        ),
+    ];
+    let warnings = periods.into_iter().filter_map(|(data, before, after, remark)| {
+        let (before, after) = times::duration_from_proto(before).zip(times::duration_from_proto(after))?;
+        (after < before).then(|| {
+            format!(
+                "warning: {data} older than {} (previously {}) will be permanently deleted, starting within an \
+                 hour{remark}",
+                times::format_duration(after),
+                times::format_duration(before)
+            )
+        })
+    });
+    warnings.collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -65,6 +65,7 @@ Examples:
   pushrail routes test orders --tenant acme --filter 'data.total > 100'")]
     Test(preview::TestRouteArgs),
     /// Show a route
+    #[command(alias = "show")]
     Get {
         /// The route's ID
         #[arg(value_parser = parse_non_empty)]

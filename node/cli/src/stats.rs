@@ -37,7 +37,7 @@ pub(crate) struct StatsOptions {
     #[arg(long, value_parser = parse_non_empty, requires = "tenant")]
     destination: Option<String>,
     /// Only destinations of this type, such as webhook
-    #[arg(long, value_parser = parse_non_empty)]
+    #[arg(long, visible_alias = "type", value_parser = parse_non_empty)]
     kind: Option<String>,
     /// Show one row per tenant, destination or destination type (kind)
     #[arg(long, value_parser = group())]
@@ -93,6 +93,13 @@ pub(crate) async fn run(session: &Session, args: StatsOptions) -> Result<(), Cli
         json: of(&response),
         names: Vec::new(),
     })?;
+    if total.dead > 0 {
+        session.print_note(
+            "the percentage is delivered / (delivered + dead); a delivery counts as dead each time that it becomes a \
+             dead letter, even if a replay delivers it later; to count the dead letters that remain, run: \
+             pushrail destinations list",
+        );
+    }
     session.print_state_freshness(&StateFreshness::new(&response.applied, response.age));
     Ok(())
 }

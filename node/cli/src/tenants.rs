@@ -65,6 +65,7 @@ Examples:
         request: RequestIdFlag,
     },
     /// Show a tenant
+    #[command(alias = "show")]
     Get {
         /// The tenant's ID
         #[arg(value_parser = parse_non_empty)]
@@ -250,6 +251,12 @@ pub(crate) async fn run(session: &mut Session, command: TenantsCommand) -> Resul
                 })
             };
             let response = session.send_write_request(action, &request, update).await?;
+            let saved = response.tenant.as_ref().and_then(|saved| saved.retention);
+            if let Some((before, after)) = seen.retention.zip(saved) {
+                for warning in retention_args::describe_deletions(&before, &after) {
+                    session.warn(&warning);
+                }
+            }
             names.warn_if_ignored(session, response.tenant.as_ref());
             session.show_write_result(response)
         }

@@ -16,7 +16,7 @@ use clap::{Args, Command, CommandFactory as _, FromArgMatches as _, Parser, Subc
 use pushrail_cli::connection_args::ConnectionArgs;
 use pushrail_cli::error::CliError;
 use pushrail_cli::session::Session;
-use pushrail_cli::{cluster, doctor, profile, run_on_single_thread};
+use pushrail_cli::{cluster, doctor, missing_flags, profile, run_on_single_thread};
 use pushrail_core::config::load::NodeFlags;
 use pushrail_core::serve;
 
@@ -142,7 +142,8 @@ pub fn main() -> ExitCode {
     if let Err(error) = profile::reexec_with_selected_profile(std::env::args_os().collect()) {
         return error.print_to_stderr();
     }
-    let matches = ignore_value_case(Cli::command()).get_matches();
+    let matches = ignore_value_case(Cli::command()).try_get_matches();
+    let matches = matches.unwrap_or_else(|error| missing_flags::suggest_wider_command(error).exit());
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let outcome = match cli.verb {
         RootCommand::Serve(flags) => serve::process::main(&flags, version::build_info()),

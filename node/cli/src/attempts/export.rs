@@ -5,13 +5,13 @@ use pushrail_api::private::SEALED;
 use pushrail_api::v1::{Attempt, ListAttemptsRequest};
 
 use crate::attempts::{AttemptFilters, describe_failure};
-use crate::change_args::linearizable_consistency;
-use crate::connection_args::parse_non_empty;
 use crate::error::CliError;
 use crate::export::{self, ExportPage, ExportRow};
+use crate::filter_args::EventTypeFlag;
 use crate::format;
 use crate::json;
-use crate::session::{ErrorContext as _, Session};
+use crate::node_release::require_release_0_3;
+use crate::session::Session;
 
 /// The arguments of `attempts export`. The time range selects attempts by when they were recorded, not when they
 /// started, so exporting a past range again finds no new attempts.
@@ -19,9 +19,8 @@ use crate::session::{ErrorContext as _, Session};
 pub(crate) struct ExportAttemptsArgs {
     #[command(flatten)]
     filters: AttemptFilters,
-    /// Only attempts for events of this type
-    #[arg(long = "type", value_name = "TYPE", value_parser = parse_non_empty)]
-    event_type: Option<String>,
+    #[command(flatten)]
+    event_type: EventTypeFlag,
     /// Include the payloads that transforms produced. Those of private events stay encrypted (requires --format ndjson)
     #[arg(long)]
     payloads: bool,
@@ -34,14 +33,14 @@ pub(super) async fn run(session: &Session, export: ExportAttemptsArgs) -> Result
         return Err(CliError::usage("export", "--payloads requires --format ndjson"));
     }
     let request = ListAttemptsRequest {
-        event_type: export.event_type.unwrap_or_default(),
+        event_type: export.event_type.to_proto(),
         by_record: true,
         payloads: export.payloads,
         ..export.filters.into_request()
     };
     let mut filters = pushrail_api::json::of(&request);
     if request.payloads {
-        check_payloads_supported(session, &request.tenant).await?;
+        require_release_0_3(session, &request.tenant, "--payloads").await?;
     } else if let Some(filters) = filters.as_object_mut() {
         // An export that an earlier version started can be resumed only if its description is unchanged.
         filters.retain(|name, _| name != "payloads");
@@ -72,24 +71,6 @@ pub(super) async fn run(session: &Session, export: ExportAttemptsArgs) -> Result
         fetch,
     )
     .await
-}
-
-/// Fails if the node is of an earlier version, which would omit the payloads without an error.
-async fn check_payloads_supported(session: &Session, tenant: &str) -> Result<(), CliError> {
-    let probe = session.client.list_attempts(ListAttemptsRequest {
-        tenant: tenant.to_owned(),
-        page_size: 1,
-        consistency: linearizable_consistency(),
-        ..ListAttemptsRequest::default()
-    });
-    if probe.await.with_action(|| "export".to_owned())?.supports_payloads {
-        Ok(())
-    } else {
-        Err(CliError::new(
-            "export",
-            "the node is too old for --payloads; upgrade it",
-        ))
-    }
 }
 
 impl ExportRow for Attempt {

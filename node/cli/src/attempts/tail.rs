@@ -7,9 +7,9 @@ use pushrail_api::v1::{Attempt, Consistency, ListAttemptsRequest, consistency};
 
 use crate::attempts::AttemptFilters;
 use crate::change_args::linearizable_consistency;
-use crate::connection_args::{OutputFormat, parse_non_empty};
+use crate::connection_args::OutputFormat;
 use crate::error::CliError;
-use crate::filter_args::parse_time_flag;
+use crate::filter_args::{EventTypeFlag, parse_time_flag};
 use crate::follow::{self, RetryingCaller};
 use crate::session::Session;
 use crate::stdout::PipeState;
@@ -26,9 +26,8 @@ const PAGE_SIZE: u32 = 500;
 pub(crate) struct TailArgs {
     #[command(flatten)]
     filters: AttemptFilters,
-    /// Only attempts for events of this type
-    #[arg(long = "type", value_name = "TYPE", value_parser = parse_non_empty)]
-    event_type: Option<String>,
+    #[command(flatten)]
+    event_type: EventTypeFlag,
     /// Start with the attempts recorded at or after this time, such as 10m (ago) or 08:26 [default: now]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     since: Option<String>,
@@ -37,7 +36,7 @@ pub(crate) struct TailArgs {
 pub(super) async fn run(session: &Session, tail: TailArgs) -> Result<(), CliError> {
     let since = tail.since.as_deref();
     let request = ListAttemptsRequest {
-        event_type: tail.event_type.unwrap_or_default(),
+        event_type: tail.event_type.to_proto(),
         since: since
             .map(|text| parse_time_flag(session, "--since", text))
             .transpose()?,

@@ -8,7 +8,8 @@ use crate::connection_args::{RequestIdFlag, TenantFlag, parse_non_empty, range_p
 use crate::count;
 use crate::dlq::jobs;
 use crate::error::CliError;
-use crate::filter_args::parse_time_flag;
+use crate::filter_args::{EventTypeFlag, parse_time_flag};
+use crate::node_release::client_for_job;
 use crate::replay_args::RerunFlags;
 use crate::session::Session;
 
@@ -30,6 +31,8 @@ pub(crate) struct ReplayRangeArgs {
     /// Replay only deliveries that became dead letters, and skip those that succeeded
     #[arg(long)]
     failed: bool,
+    #[command(flatten)]
+    event_type: EventTypeFlag,
     #[command(flatten)]
     rerun: RerunFlags,
     /// Count the deliveries and show a chart of when their events were accepted, without sending anything
@@ -62,6 +65,7 @@ pub(super) async fn run(session: &Session, replay: ReplayRangeArgs) -> Result<()
         .await?;
     let tenant = replay.tenant.tenant;
     let destination = replay.destination.unwrap_or_default();
+    let event_type = replay.event_type.to_proto();
     if replay.dry_run {
         let request = CountReplayRequest {
             tenant,
@@ -69,20 +73,23 @@ pub(super) async fn run(session: &Session, replay: ReplayRangeArgs) -> Result<()
             since,
             until,
             failed_only: replay.failed,
+            event_type,
             retransform: replay.rerun.retransform,
             refilter: replay.rerun.refilter,
             ..CountReplayRequest::default()
         };
         return count::print_range_replay_counts(session, request, replay.rate_limit).await;
     }
+    let client = client_for_job(session, &tenant, &event_type).await?;
     let action = || format!("replay events of {tenant}");
     let send = |request_id| {
-        session.client.replay_deliveries(ReplayDeliveriesRequest {
+        client.replay_deliveries(ReplayDeliveriesRequest {
             tenant: tenant.clone(),
             destination: destination.clone(),
             since,
             until,
             failed_only: replay.failed,
+            event_type,
             retransform: replay.rerun.retransform,
             refilter: replay.rerun.refilter,
             rate_limit: replay.rate_limit,

@@ -26,7 +26,7 @@ pub(crate) struct CreateArgs {
     #[command(flatten)]
     pub(super) tenant: TenantFlag,
     /// Destination type. `pushrail kinds list` shows all types, and `pushrail kinds show KIND` shows a type's settings
-    #[arg(long, default_value = "webhook", value_parser = parse_non_empty)]
+    #[arg(long, visible_alias = "type", default_value = "webhook", value_parser = parse_non_empty)]
     pub(super) kind: String,
     #[command(flatten)]
     setting_args: SettingArgs,

@@ -120,7 +120,7 @@ pub(crate) struct ListArgs {
     #[arg(long, value_delimiter = ',', value_parser = health())]
     health: Vec<HealthStatus>,
     /// Only destinations of this type
-    #[arg(long, value_parser = parse_non_empty)]
+    #[arg(long, visible_alias = "type", value_parser = parse_non_empty)]
     kind: Option<String>,
     /// Only destinations with this label. Can be repeated
     #[arg(long = "label", value_name = "NAME=VALUE", value_parser = parse_name_value)]

@@ -15,6 +15,7 @@ use crate::dlq::outcome;
 use crate::dlq::watch::{check_job_succeeded, check_not_cancelled, resume_hint, wait_for_job};
 use crate::error::CliError;
 use crate::format;
+use crate::node_release::client_for_job;
 use crate::replay_args::RerunFlags;
 use crate::resource::{DetailedResource, Resource, StateFreshness};
 use crate::session::{CommandOutput, ErrorContext as _, Session};
@@ -32,6 +33,7 @@ pub(crate) enum JobsCommand {
         fresh: ConsistencyFlag,
     },
     /// Show a job and its progress
+    #[command(alias = "show")]
     Get {
         /// ID of the job (job_…)
         #[arg(value_parser = parse_non_empty)]
@@ -149,6 +151,7 @@ pub(crate) struct NewJob {
     pub(crate) kind: DeadLetterJobKind,
     pub(crate) destination: String,
     pub(crate) cause: Cause,
+    pub(crate) event_type: String,
     pub(crate) rerun: RerunFlags,
     /// The maximum number of events per second. With 0, the job runs as fast as the destination allows.
     pub(crate) rate_limit: u32,
@@ -161,13 +164,15 @@ pub(crate) async fn start_job(
     wait: bool,
     id_flag: &RequestIdFlag,
 ) -> Result<(), CliError> {
+    let client = client_for_job(session, &new_job.tenant, &new_job.event_type).await?;
     let action = || format!("start a job for the dead letters of {}", new_job.destination);
     let send = |request_id| {
-        session.client.start_dead_letter_job(StartDeadLetterJobRequest {
+        client.start_dead_letter_job(StartDeadLetterJobRequest {
             tenant: new_job.tenant.clone(),
             kind: i32::from(new_job.kind),
             destination: new_job.destination.clone(),
             cause: i32::from(new_job.cause),
+            event_type: new_job.event_type.clone(),
             rate_limit: new_job.rate_limit,
             retransform: new_job.rerun.retransform,
             refilter: new_job.rerun.refilter,
@@ -252,8 +257,12 @@ fn describe_selection(job: &DeadLetterJob, times: &TimeFormatter) -> String {
     if job.kind() == DeadLetterJobKind::Recover {
         return "waiting deliveries and dead letters".to_owned();
     }
+    let types = match job.event_type.as_str() {
+        "" => String::new(),
+        patterns => format!(", type {patterns}"),
+    };
     if job.since.is_none() {
-        return format!("dead letters, cause {}", format_cause(job));
+        return format!("dead letters{types}, cause {}", format_cause(job));
     }
     let until = match job.until {
         None => "the start of the job".to_owned(),
@@ -267,7 +276,7 @@ fn describe_selection(job: &DeadLetterJob, times: &TimeFormatter) -> String {
         "all deliveries"
     };
     format!(
-        "{selection}, accepted from {} to {until}",
+        "{selection}{types}, accepted from {} to {until}",
         times.format_time(job.since)
     )
 }

@@ -80,6 +80,7 @@ pub(super) async fn explain_empty_job(session: &Session, job: &DeadLetterJob) {
                 since: job.since,
                 until: job.until,
                 failed_only: job.failed_only,
+                event_type: job.event_type.clone(),
                 ..CountReplayRequest::default()
             };
             explain_empty_replay(session, &request).await;
@@ -139,6 +140,9 @@ fn empty_replay_reason(request: &CountReplayRequest, found: ReplayPart) -> Strin
         found.delivered + found.expired + found.discarded,
         request.destination.as_str(),
     ) {
+        (0, _) if !request.event_type.is_empty() => {
+            format!("no delivery in this time range matches --type {}", request.event_type)
+        }
         (0, "") => "no event in this time range was routed to an active destination".to_owned(),
         (0, name) => format!("no event in this time range was routed to {name}"),
         _ => "the deliveries in this time range were discarded, or their events are erased or private, so they \

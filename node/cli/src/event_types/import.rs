@@ -9,6 +9,7 @@ use pushrail_api::v1::{ImportEventTypesRequest, ImportOutcome, ImportedEventType
 use pushrail_model::limits::IMPORT_BYTES_MAX;
 
 use crate::error::{CliError, ExitKind};
+use crate::node_release::client_for_release_0_3;
 use crate::session::{CommandOutput, ErrorContext as _, Session};
 use crate::table::format_table;
 use crate::{format, input};
@@ -25,6 +26,9 @@ pub(crate) struct ImportEventTypesArgs {
     /// Show what would change, without saving anything
     #[arg(long)]
     dry_run: bool,
+    /// Name each webhook after the constant that its schema has in a field such as `type`, instead of after its key
+    #[arg(long)]
+    names_from_schema: bool,
 }
 
 /// Imports the document. Fails if any of its event types was skipped.
@@ -42,8 +46,14 @@ pub(super) async fn run(session: &Session, import: ImportEventTypesArgs) -> Resu
     let request = ImportEventTypesRequest {
         document: document.into(),
         dry_run: import.dry_run,
+        names_from_schema: import.names_from_schema,
     };
-    let client = session.client.waiting(RESPONSE_TIMEOUT);
+    let client = if import.names_from_schema {
+        client_for_release_0_3(session, "--names-from-schema").await?
+    } else {
+        session.client.clone()
+    };
+    let client = client.waiting(RESPONSE_TIMEOUT);
     let response = client.import_event_types(request).await.with_action(action)?;
 
     let with = |outcome: ImportOutcome| {
@@ -80,6 +90,16 @@ pub(super) async fn run(session: &Session, import: ImportEventTypesArgs) -> Resu
         json: of(&response),
         names,
     })?;
+    for result in response
+        .results
+        .iter()
+        .filter(|result| !result.warning.is_empty())
+    {
+        let warning = result
+            .warning
+            .replace("`names_from_schema`", "--names-from-schema");
+        session.warn(&format!("warning: {}: {warning}", result.event_type));
+    }
     for result in with(ImportOutcome::Skipped) {
         session.warn(&format!("skipped {}: {}", result.event_type, result.why));
     }
