@@ -6,8 +6,10 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use bytes::Bytes;
 use rquickjs::{Coerced, Context, Ctx, FromJs, Function, Object, Persistent, Value};
 
+use super::digits::restore_digits;
 use super::failure::ScriptFailure;
 use super::handler;
 use super::limits::{
@@ -52,6 +54,41 @@ impl TenantEngine {
     ) -> Result<RunResult, ScriptFailure> {
         let source = &request.sources[run.source as usize];
         let event = run.event.map(|index| &request.events[index as usize]);
+        let mut result = self.run_once(run, source, event, is_shared)?;
+        if let (Some(event), Some(output)) = (event, &mut result.output)
+            && let Some(body) = restore_digits(&event.payload, output, |payload| {
+                self.probe(
+                    run,
+                    source,
+                    &ScriptEvent {
+                        payload,
+                        ..event.clone()
+                    },
+                )
+            })
+        {
+            output.body = body;
+            *output = std::mem::take(output).validate()?;
+        }
+        Ok(result)
+    }
+
+    /// Runs a transform on an altered event, and returns only the body. A failure does not fail the real event.
+    fn probe(&mut self, run: &ScriptRun, source: &str, event: &ScriptEvent) -> Option<Bytes> {
+        let result = self.run_once(run, source, Some(event), false);
+        if result.as_ref().is_err_and(|failure| failure.is_limit) {
+            *self = Self::default();
+        }
+        Some(result.ok()?.output?.body)
+    }
+
+    fn run_once(
+        &mut self,
+        run: &ScriptRun,
+        source: &str,
+        event: Option<&ScriptEvent>,
+        is_shared: bool,
+    ) -> Result<RunResult, ScriptFailure> {
         let response = with_cpu_limit(SETUP_TIME, || {
             let output = match (self.compile(run.kind(), source)?, event) {
                 (CompiledScript::Expression(_), None) if run.kind() == ScriptKind::Filter => {

@@ -8,26 +8,34 @@
 
 mod child;
 mod confinement;
+mod digits;
 mod dispatcher;
 mod engine;
 mod failure;
 mod handler;
+mod json_numbers;
 mod limits;
 mod lint;
 mod messages;
+mod queue;
 mod runtime;
 mod syntax;
+mod turns;
 mod watchdog;
 mod worker;
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use tokio::time::Instant;
+
 pub use child::WORKER_ARGUMENT;
-use dispatcher::{ScriptDispatcher, ScriptJob};
+use dispatcher::{JobDeadline, ScriptDispatcher};
 pub use failure::ScriptError;
 pub use limits::SOURCE_BYTES_MAX;
 pub use messages::{ScriptEvent, ScriptKind, TransformOutput, TransformTarget};
+use queue::ScriptJob;
+pub use queue::ScriptPriority;
 pub use worker::run_script_process;
 
 /// Runs filters and transforms in child processes. The processes start on first use, and exit when the last clone of
@@ -71,19 +79,48 @@ impl ScriptRunner {
             target: None,
             event: None,
         };
+        // A background call has its own turns, so a slow transform's backlog cannot keep it from being replaced.
         self.transforms
-            .run_jobs(tenant, vec![job])
+            .run_jobs(tenant, vec![job], ScriptPriority::Background, None)
             .await
             .into_iter()
             .try_for_each(|result| result.map(drop))
     }
 
     /// Evaluates the filters that are listed with each event. Returns one list for each event, with one result for each
-    /// of its filters, in the same order.
+    /// of its filters, in the same order. The call has [`ScriptPriority::Background`].
     pub async fn run_filters(
         &self,
         tenant: &str,
         events: Vec<(ScriptEvent, Vec<Arc<str>>)>,
+    ) -> Vec<Vec<Result<bool, ScriptError>>> {
+        self.filter(tenant, events, ScriptPriority::Background, None)
+            .await
+    }
+
+    /// Like [`ScriptRunner::run_filters`], but stops at `until`, so the results may cover only the first events. A
+    /// background call always finishes one event, so that its caller makes progress.
+    pub async fn run_filters_until(
+        &self,
+        tenant: &str,
+        events: Vec<(ScriptEvent, Vec<Arc<str>>)>,
+        priority: ScriptPriority,
+        until: Instant,
+    ) -> Vec<Vec<Result<bool, ScriptError>>> {
+        let jobs_min = match priority {
+            ScriptPriority::Normal => 0,
+            ScriptPriority::Background => events.first().map_or(0, |(_, sources)| sources.len()),
+        };
+        self.filter(tenant, events, priority, Some(JobDeadline { until, jobs_min }))
+            .await
+    }
+
+    async fn filter(
+        &self,
+        tenant: &str,
+        events: Vec<(ScriptEvent, Vec<Arc<str>>)>,
+        priority: ScriptPriority,
+        deadline: Option<JobDeadline>,
     ) -> Vec<Vec<Result<bool, ScriptError>>> {
         let counts: Vec<usize> = events.iter().map(|(_, sources)| sources.len()).collect();
         let mut jobs = Vec::new();
@@ -98,11 +135,11 @@ impl ScriptRunner {
                 });
             }
         }
-        let responses = self.filters.run_jobs(tenant, jobs).await;
+        let responses = self.filters.run_jobs(tenant, jobs, priority, deadline).await;
         let mut results = responses.into_iter().map(|response| Ok(response?.matched));
         counts
             .into_iter()
-            .map(|count| results.by_ref().take(count).collect())
+            .map_while(|count| (results.len() >= count).then(|| results.by_ref().take(count).collect()))
             .collect()
     }
 
@@ -124,7 +161,10 @@ impl ScriptRunner {
             event: Some(Arc::new(event)),
         };
         let jobs = events.into_iter().map(job).collect();
-        let responses = self.transforms.run_jobs(tenant, jobs).await;
+        let responses = self
+            .transforms
+            .run_jobs(tenant, jobs, ScriptPriority::Normal, None)
+            .await;
         // Validate each output again. The child has already done so, but a script could have taken control of the
         // child.
         responses

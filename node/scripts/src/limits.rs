@@ -40,12 +40,19 @@ pub(crate) const BATCH_BYTES: usize = 256 * KIB;
 pub(crate) const REPLY_BYTES_MAX: usize = 2 * MIB;
 /// The child ends a tenant's batch once it has used this much CPU time, so that other tenants get their turn.
 pub(crate) const TIME_SLICE: Duration = Duration::from_millis(20);
+/// The CPU time that a tenant is charged for a batch without a reply. It is about that of a long batch.
+pub(crate) const LOST_BATCH_TIME: Duration = Duration::from_millis(100);
+/// After this many turns for a tenant's normal jobs, its background jobs get one, so that they always advance.
+pub(crate) const NORMAL_TURNS_MAX: usize = 4;
 /// A child that does not reply within this time is replaced. The timeout is short enough that the script can be retried
 /// before the publish call times out.
 pub(crate) const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 /// If a filter hits a limit on this many consecutive events, it fails for all waiting events without being run. This
 /// lets the publish call return in time.
 pub(crate) const CONSECUTIVE_LIMIT_HITS_MAX: usize = 8;
+/// A filter that hit a limit is retried after this many other jobs. That is late enough to spare the retries of a filter
+/// that always hits it, and early enough for the event to be accepted in the same publish call.
+pub(crate) const FILTER_RETRY_AFTER_JOBS: usize = 2 * CONSECUTIVE_LIMIT_HITS_MAX;
 /// The CPU time allowed for creating a runtime and parsing a payload. This work does not count towards the script's own
 /// time limit.
 pub(crate) const SETUP_TIME: Duration = Duration::from_secs(2);

@@ -157,6 +157,9 @@ pub(crate) struct BatchResponse {
     /// If set, the child exits after sending this reply, and the value explains why.
     #[prost(string, optional, tag = "2")]
     pub exit_reason: Option<String>,
+    /// The CPU time that the child has used since its previous reply.
+    #[prost(uint32, tag = "3")]
+    pub cpu_micros: u32,
 }
 
 /// The result of one script run.

@@ -139,7 +139,7 @@ pub(crate) fn error_position(thrown: &Value<'_>, source: &str) -> Option<(usize,
     Some((found, before.count() + 1))
 }
 
-/// Parses a payload, or returns `None` if it is not JSON.
+/// Parses a payload, or returns `None` if it is not JSON. A leading byte order mark is ignored.
 pub(crate) fn parse_payload<'js>(
     ctx: &Ctx<'js>,
     kind: ScriptKind,
@@ -148,6 +148,7 @@ pub(crate) fn parse_payload<'js>(
     let Some(text) = str::from_utf8(payload).ok().filter(|text| !text.contains('\0')) else {
         return Ok(None);
     };
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let parsed = if kind == ScriptKind::Transform && may_have_large_integer(payload) {
         ctx.eval::<Function<'_>, _>(PARSE_EXACTLY)?.call((text,))
     } else {

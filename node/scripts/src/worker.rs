@@ -9,6 +9,7 @@ use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, AsRawFd};
 use std::process::ExitCode;
 use std::sync::{Arc, Barrier, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message;
@@ -34,6 +35,7 @@ fn serve() -> io::Result<()> {
     let outbox = Arc::new(ResultOutbox {
         pipe,
         results: Mutex::default(),
+        reported_cpu_time: Mutex::default(),
     });
     start_watchdog(Arc::clone(&outbox))?;
     if let Err(error) = confine_process(outbox.pipe.as_raw_fd()) {
@@ -116,12 +118,24 @@ fn run_batch(
 struct ResultOutbox {
     pipe: File,
     results: Mutex<Vec<RunResult>>,
+    reported_cpu_time: Mutex<Duration>,
 }
 
 impl ResultOutbox {
     fn send(&self, exit_reason: Option<String>) -> io::Result<()> {
         let results = std::mem::take(&mut *self.lock_results());
-        (&self.pipe).write_all(&encode_frame(&BatchResponse { results, exit_reason }))
+        let mut reported = self
+            .reported_cpu_time
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let used = watchdog::cpu_time().saturating_sub(*reported);
+        *reported += used;
+        let cpu_micros = u32::try_from(used.as_micros()).unwrap_or(u32::MAX);
+        (&self.pipe).write_all(&encode_frame(&BatchResponse {
+            results,
+            exit_reason,
+            cpu_micros,
+        }))
     }
 
     fn lock_results(&self) -> MutexGuard<'_, Vec<RunResult>> {
