@@ -7,6 +7,7 @@ pub(crate) mod destination_test;
 pub(crate) mod error;
 pub(crate) mod event_types;
 pub(crate) mod expunge;
+mod fan_out;
 pub(crate) mod filters;
 pub(crate) mod log;
 pub(crate) mod long_poll;
@@ -43,6 +44,7 @@ use crate::config::webhook_defaults::WebhookDefaults;
 use crate::gauges::KeylessDestinationCount;
 use crate::keyring::Keyring;
 use crate::operations::destination_test::DestinationTestLimiter;
+use crate::operations::fan_out::FanOutLimiter;
 use crate::operations::query_limits::TenantQueryLimiter;
 use crate::operations::quotas::QuotaChecker;
 use crate::operations::routing::RoutingCache;
@@ -74,6 +76,7 @@ struct OperationsInner {
     quotas: QuotaChecker,
     hash_key: OnceLock<u64>,
     publish_memory: FairShareLimiter,
+    fan_out: FanOutLimiter,
     long_polls: FairShareLimiter,
     previews: FairShareLimiter,
     imports: Arc<Semaphore>,
@@ -106,6 +109,7 @@ impl ApiOperations {
             quotas: QuotaChecker::default(),
             hash_key: OnceLock::new(),
             publish_memory: FairShareLimiter::new(publish::PUBLISHING_BYTES_MAX),
+            fan_out: FanOutLimiter::default(),
             long_polls: FairShareLimiter::new(long_poll::LONG_POLLS_MAX),
             previews: FairShareLimiter::new(preview::PREVIEWS_MAX),
             imports: Arc::new(Semaphore::new(1)),
@@ -225,6 +229,7 @@ impl ApiOperations {
             limits: self.inner.limits,
             routing: &self.inner.routing,
             quotas: &self.inner.quotas,
+            fan_out: &self.inner.fan_out,
             hash_key: &self.inner.hash_key,
             are_notices,
             trace: None,

@@ -1,7 +1,7 @@
 //! Runs a destination's current routes and filters on stored events, as if the events were published now. The same code
 //! counts a backfill and plans its steps, so the count matches what is sent.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use pushrail_adapters::payload;
 use pushrail_machine::command::SelectedEvent;
@@ -14,15 +14,15 @@ use pushrail_model::limits;
 use pushrail_model::route::DecisionReason;
 use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
-use pushrail_scripts::{ScriptError, ScriptEvent};
+use pushrail_scripts::{ScriptError, ScriptEvent, ScriptPriority};
+use tokio::time::Instant;
 
 use crate::operations::ApiOperations;
 use crate::operations::error::ApiError;
 use crate::operations::routing::{FilterResults, TenantRouting};
 use crate::transform;
 
-/// The number of events that are read and filtered at a time. The tenant's newly published events may have to wait
-/// until these events have been filtered.
+/// The number of events that are read and filtered at a time.
 const CHUNK_EVENTS: usize = 64;
 
 /// The events to examine, and when to stop.
@@ -35,7 +35,7 @@ pub(crate) struct BackfillSearch {
     pub(crate) events_max: usize,
     /// The search stops once the selected events' payloads have this size.
     pub(crate) bytes_max: usize,
-    /// The search reads no further events after this time has passed.
+    /// The search stops after this time, but examines at least one event.
     pub(crate) time_limit: Duration,
 }
 
@@ -89,7 +89,7 @@ impl ApiOperations {
         id: &TenantId,
         search: BackfillSearch,
     ) -> Result<BackfillSelection, ApiError> {
-        let started_at = Instant::now();
+        let until = Instant::now() + search.time_limit;
         let mut found = BackfillSelection {
             next: search.range.0,
             ..BackfillSelection::default()
@@ -100,7 +100,8 @@ impl ApiOperations {
             if *found.revision.get_or_insert(routing.revision) != routing.revision {
                 return Ok(found);
             }
-            let filtered = self.run_backfill_filters(id, &routing, &chunk).await?;
+            let filtered = self.run_backfill_filters(id, &routing, &chunk, until).await?;
+            let is_complete = filtered.len() == chunk.events.len();
             for ((event, skip_reason), filtered) in chunk.events.iter().zip(filtered) {
                 if found.events.len() >= search.events_max || bytes >= search.bytes_max {
                     return Ok(found);
@@ -117,8 +118,8 @@ impl ApiOperations {
                     ..event.id.seq
                 };
             }
-            found.last = chunk.last;
-            if found.last || started_at.elapsed() >= search.time_limit {
+            found.last = chunk.last && is_complete;
+            if found.last || Instant::now() >= until {
                 return Ok(found);
             }
         }
@@ -142,12 +143,14 @@ impl ApiOperations {
         Ok(self.query_tenant(Freshness::Local, id, query).await?.value)
     }
 
-    /// Returns the results of each event's filters. No filter runs on an event that cannot be backfilled.
+    /// Returns the results of each event's filters, or only those of the first events if `until` passes. No filter runs
+    /// on an event that cannot be backfilled.
     async fn run_backfill_filters(
         &self,
         tenant: &TenantId,
         routing: &TenantRouting,
         chunk: &BackfillCandidates,
+        until: Instant,
     ) -> Result<Vec<FilterResults>, ApiError> {
         let mut results = vec![FilterResults::new(); chunk.events.len()];
         let mut indexes = Vec::new();
@@ -172,7 +175,14 @@ impl ApiOperations {
         if events.is_empty() {
             return Ok(results);
         }
-        let filter_results = self.inner.scripts.run_filters(tenant.as_str(), events).await;
+        let filter_results = self
+            .inner
+            .scripts
+            .run_filters_until(tenant.as_str(), events, ScriptPriority::Background, until)
+            .await;
+        if let Some(unfinished) = indexes.get(filter_results.len()) {
+            results.truncate(*unfinished);
+        }
         for (index, filter_results) in indexes.into_iter().zip(filter_results) {
             for response in filter_results {
                 results[index].push(match response {

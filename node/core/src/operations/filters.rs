@@ -1,13 +1,18 @@
 //! Evaluates route filters for events that are being published. A tenant's events are evaluated together, and each
 //! event is evaluated once for all of its routes.
+//!
+//! Invariant: once an event could not be filtered, its tenant's later events fail too. Otherwise, publishing the failed
+//! events again would change their order.
 
 use std::collections::HashMap;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::join_all;
 use pushrail_model::time::Timestamp;
-use pushrail_scripts::{ScriptError, ScriptEvent, ScriptRunner};
-use tokio::time::{Instant, timeout_at};
+use pushrail_scripts::{ScriptError, ScriptEvent, ScriptPriority, ScriptRunner};
+use tokio::time::{Instant, timeout};
 
 use crate::convert;
 use crate::operations::error::ApiError;
@@ -15,10 +20,13 @@ use crate::operations::log::ReplicatedLog;
 use crate::operations::prepare::PreparedEvent;
 use crate::operations::routing::{FilterResults, TenantRouting};
 
+/// How long a proposal stays announced. An announcement slows down other proposals, so slow filters must not keep one.
+const ANNOUNCEMENT_TIME_MAX: Duration = Duration::from_millis(50);
+
 /// One tenant's events: their positions in the caller's list, and each event with its filters.
 type TenantEvents = (Vec<usize>, Vec<(ScriptEvent, Vec<Arc<str>>)>);
 
-/// Returns the filter results for each event, in order. An error means that this node could not run them.
+/// Returns the filter results for each event, in order. An error means that this node could not run them by `until`.
 pub(super) async fn evaluate(
     scripts: &ScriptRunner,
     log: &impl ReplicatedLog,
@@ -36,16 +44,22 @@ pub(super) async fn evaluate(
             indexes.push(index);
             group.push((to_script_event(prepared, now), filters));
             results[index] = Err(ApiError::Busy {
-                resource: "filters to evaluate",
+                resource: "filters to evaluate in one call; publish the remaining events again",
             });
         }
     }
     let calls = groups.into_iter().map(|(tenant, (indexes, group))| async move {
         // Tell the replica that proposals are coming, so that it waits to combine them. The script process returns
         // results a few at a time, so the events would otherwise be proposed in many small batches.
-        let _announcement = log.announce_proposal();
-        let filter_results = timeout_at(until, scripts.run_filters(tenant, group)).await;
-        indexes.into_iter().zip(filter_results.unwrap_or_default())
+        let announcement = log.announce_proposal();
+        let mut call = pin!(scripts.run_filters_until(tenant, group, ScriptPriority::Normal, until));
+        let early = timeout(ANNOUNCEMENT_TIME_MAX, &mut call).await;
+        drop(announcement);
+        let filter_results = match early {
+            Ok(filter_results) => filter_results,
+            Err(_) => call.await,
+        };
+        indexes.into_iter().zip(filter_results)
     });
     for (index, filter_results) in join_all(calls).await.into_iter().flatten() {
         let is_private = !events[index].1.recipients.is_empty();
@@ -57,6 +71,14 @@ pub(super) async fn evaluate(
             Err(error) => Ok(Err(error.to_string())),
         });
         results[index] = filter_results.collect();
+    }
+    let mut first_errors = HashMap::<_, ApiError>::new();
+    for ((prepared, _), result) in events.iter().zip(&mut results) {
+        if let Some(error) = first_errors.get(&prepared.tenant) {
+            *result = Err(error.clone());
+        } else if let Err(error) = result {
+            first_errors.insert(&prepared.tenant, error.clone());
+        }
     }
     results
 }

@@ -10,6 +10,7 @@ use pushrail_model::time::Timestamp;
 use pushrail_raft::error::{ProposeError, ReadError};
 use pushrail_raft::replica::{AppliedProposal, Replica};
 use pushrail_raft::state::view::{Freshness, StateView};
+use tokio::time::Instant;
 
 /// The replicated log.
 pub(crate) trait ReplicatedLog: Sync {
@@ -25,9 +26,12 @@ pub(crate) trait ReplicatedLog: Sync {
     /// Signals that a command is about to be proposed. The signal lasts until the returned guard is dropped.
     fn announce_proposal(&self) -> impl Send;
 
-    /// Proposes a command to the cluster.
-    fn propose(&self, command: Command)
-    -> impl Future<Output = Result<AppliedProposal, ProposeError>> + Send;
+    /// Proposes a command to the cluster. It is not sent to the leader after `deadline`.
+    fn propose(
+        &self,
+        command: Command,
+        deadline: Instant,
+    ) -> impl Future<Output = Result<AppliedProposal, ProposeError>> + Send;
 
     /// Waits until this node has applied `index`.
     fn await_applied(
@@ -55,9 +59,9 @@ impl ReplicatedLog for Replica {
         Self::announce_upcoming_proposal(self)
     }
 
-    async fn propose(&self, command: Command) -> Result<AppliedProposal, ProposeError> {
+    async fn propose(&self, command: Command, deadline: Instant) -> Result<AppliedProposal, ProposeError> {
         // Box the future, because it is large and would otherwise increase the size of every caller's future.
-        Box::pin(Self::propose(self, command)).await
+        Box::pin(self.propose_with_deadline(command, deadline)).await
     }
 
     async fn await_applied(&self, index: LogIndex, time_limit: Duration) -> Result<(), ReadError> {

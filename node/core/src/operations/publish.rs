@@ -2,12 +2,14 @@
 //! change in the meantime, its events are processed again on a state that includes the change.
 //!
 //! Invariant: an error reports *not accepted* only if the event was certainly not accepted.
+//! Invariant: if time runs out, the events that were proposed for a tenant are its first ones.
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
+use futures::stream::{self, StreamExt};
 use pushrail_api::v1;
 use pushrail_machine::command::Command;
 use pushrail_machine::query;
@@ -20,11 +22,13 @@ use pushrail_model::shard::Partition;
 use pushrail_model::token::ConsistencyToken;
 use pushrail_model::trace::TraceContext;
 use pushrail_scripts::ScriptRunner;
+use tokio::task::unconstrained;
 use tokio::time::{Instant, timeout_at};
 
 use crate::keyring::Keyring;
 use crate::operations::OperationLimits;
 use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::fan_out::{self, FanOutLimiter};
 use crate::operations::log::ReplicatedLog;
 use crate::operations::pack::{PackedCommand, pack_events_into_commands};
 use crate::operations::prepare::{PreparedEvent, prepare_event};
@@ -37,6 +41,10 @@ use crate::operations::{filters, private};
 const ROUTING_TRIES_MAX: usize = 3;
 /// The time limit for a publish call, including any rerouting. Callers are guaranteed a response within 5 s.
 pub(crate) const PUBLISH_TIMEOUT: Duration = Duration::from_millis(4_900);
+/// A proposal's deadline is this long before the call's, so that one that was never sent is reported as not accepted.
+const PROPOSAL_MARGIN: Duration = Duration::from_millis(100);
+/// The minimum time until a proposal's deadline. The replica would not send a proposal that is about to expire.
+const PROPOSAL_TIME_MIN: Duration = Duration::from_millis(500);
 
 /// The receipt of an accepted event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +79,11 @@ pub(super) fn backpressure_delay(lag: Duration, events: usize, until: Instant) -
     pause.min(until.saturating_duration_since(Instant::now()) / 5)
 }
 
+/// Returns when events stop waiting to be proposed, which leaves a quarter of the remaining time to commit the others.
+fn waiting_deadline(until: Instant) -> Instant {
+    until - until.saturating_duration_since(Instant::now()) / 4
+}
+
 /// The parts of the node that publishing uses.
 pub(crate) struct EventPublisher<'a, L> {
     pub(crate) log: &'a L,
@@ -78,6 +91,7 @@ pub(crate) struct EventPublisher<'a, L> {
     pub(crate) limits: OperationLimits,
     pub(crate) routing: &'a RoutingCache,
     pub(crate) quotas: &'a QuotaChecker,
+    pub(crate) fan_out: &'a FanOutLimiter,
     pub(crate) hash_key: &'a OnceLock<u64>,
     pub(crate) scripts: &'a ScriptRunner,
     pub(crate) keyring: &'a Keyring,
@@ -87,8 +101,14 @@ pub(crate) struct EventPublisher<'a, L> {
     pub(crate) trace: Option<Arc<TraceContext>>,
 }
 
-/// The result of each event by its position; `None` while it is pending.
-type PublishResults = Vec<Option<Result<AcceptedEvent, ApiError>>>;
+/// The result of each event by its position; empty while it is pending.
+type PublishResults = [OnceLock<Result<AcceptedEvent, ApiError>>];
+
+/// Each tenant's routes, or the reason why it cannot publish.
+type RoutingByTenant = HashMap<TenantId, Result<Arc<TenantRouting>, ApiError>>;
+
+/// The positions of a command's events, and the outcome of proposing it.
+type ProposalOutcome = (Vec<usize>, Result<(Response, ConsistencyToken), ApiError>);
 
 impl<L: ReplicatedLog> EventPublisher<'_, L> {
     /// Publishes events; returns one result for each, in order, no later than `until`.
@@ -105,7 +125,7 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
         // An older data format cannot store a trace context, which is no reason to reject the events.
         let can_store = || query::data_format(&self.log.view()).is_ok_and(|format| format >= FORMAT_V3);
         let trace = self.trace.clone().filter(|_| can_store());
-        let mut results: PublishResults = Vec::new();
+        let mut results = Vec::new();
         let mut waiting: Vec<(usize, PreparedEvent)> = Vec::new();
         for (position, incoming) in events.into_iter().enumerate() {
             match prepare_event(incoming, self.limits.payload_bytes_max, hash_key, now) {
@@ -113,33 +133,58 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
                     // Order: add the trace context after the content is hashed. A repeated publish has another span,
                     // and must still be recognized as a duplicate.
                     prepared.details.trace.clone_from(&trace);
-                    results.push(None);
+                    results.push(OnceLock::new());
                     waiting.push((position, prepared));
                 }
-                Err(errors) => results.push(Some(Err(ApiError::Invalid(errors)))),
+                Err(errors) => results.push(OnceLock::from(Err(ApiError::Invalid(errors)))),
             }
         }
-        for round in 1..=ROUTING_TRIES_MAX {
-            let Some(moved) = self.route_and_propose(&waiting, &mut results, until).await else {
-                break;
-            };
-            waiting.retain(|(position, _)| results.get(*position).is_some_and(Option::is_none));
-            if round == ROUTING_TRIES_MAX {
-                break;
-            }
-            let remaining = until.saturating_duration_since(Instant::now());
-            if let Err(error) = self.log.await_applied(moved, remaining).await {
-                tracing::debug!(%error, "timed out waiting for a route change to be applied");
-                break;
+        let tenants = self.load_tenant_routing(&waiting, until).await;
+        // A tenant whose events may have to wait is published separately. All other tenants share commands.
+        let may_wait = |(_, prepared): &mut (usize, PreparedEvent)| matches!(tenants.get(&prepared.tenant), Some(Ok(routing)) if routing.may_delay_events());
+        let mut separate = HashMap::<TenantId, Vec<_>>::new();
+        if tenants.len() > 1 {
+            for (position, prepared) in waiting.extract_if(.., may_wait) {
+                separate
+                    .entry(prepared.tenant.clone())
+                    .or_default()
+                    .push((position, prepared));
             }
         }
+        let publish = |group| self.publish_group(group, &tenants, &results, until);
+        join(publish(waiting), join_all(separate.into_values().map(publish))).await;
         // The remaining events were certainly not accepted: the state machine rejected them because their routes had
         // changed.
         let unsettled = || Err(ApiError::RoutingUnsettled);
         results
             .into_iter()
-            .map(|result| result.unwrap_or_else(unsettled))
+            .map(|result| result.into_inner().unwrap_or_else(unsettled))
             .collect()
+    }
+
+    /// Publishes events together, and routes them again if their routes change in the meantime.
+    async fn publish_group(
+        &self,
+        mut waiting: Vec<(usize, PreparedEvent)>,
+        tenants: &RoutingByTenant,
+        results: &PublishResults,
+        until: Instant,
+    ) {
+        let mut reloaded = None;
+        for round in 1..=ROUTING_TRIES_MAX {
+            let tenants = reloaded.as_ref().unwrap_or(tenants);
+            let moved = self.route_and_propose(&waiting, tenants, results, until).await;
+            let Some(moved) = moved.filter(|_| round < ROUTING_TRIES_MAX) else {
+                break;
+            };
+            waiting.retain(|(position, _)| results[*position].get().is_none());
+            let remaining = until.saturating_duration_since(Instant::now());
+            if let Err(error) = self.log.await_applied(moved, remaining).await {
+                tracing::debug!(%error, "timed out waiting for a route change to be applied");
+                break;
+            }
+            reloaded = Some(self.load_tenant_routing(&waiting, until).await);
+        }
     }
 
     /// Routes and proposes the pending events. If the state machine rejects some of them because their routes have
@@ -147,10 +192,10 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
     async fn route_and_propose(
         &self,
         waiting: &[(usize, PreparedEvent)],
-        results: &mut PublishResults,
+        tenants: &RoutingByTenant,
+        results: &PublishResults,
         until: Instant,
     ) -> Option<LogIndex> {
-        let tenants = self.load_tenant_routing(waiting, until).await;
         let mut positions = Vec::new();
         let mut known = Vec::new();
         for (position, prepared) in waiting {
@@ -163,7 +208,14 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
                 None => set_result(results, *position, Err(unknown_tenant_error(&prepared.tenant))),
             }
         }
-        let filtered = filters::evaluate(self.scripts, self.log, &known, self.are_notices, until).await;
+        let filtered = filters::evaluate(
+            self.scripts,
+            self.log,
+            &known,
+            self.are_notices,
+            waiting_deadline(until),
+        )
+        .await;
         let mut events = Vec::with_capacity(known.len());
         for ((position, (prepared, routing)), filtered) in positions.into_iter().zip(known).zip(filtered) {
             match filtered.and_then(|filtered| self.route_event(prepared, routing, filtered)) {
@@ -172,9 +224,8 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
             }
         }
         let packed = pack_events_into_commands(events);
-        let proposals = packed.into_iter().map(|packed| self.propose(packed, until));
         let mut moved = None;
-        for (positions, outcome) in join_all(proposals).await {
+        for (positions, outcome) in self.propose_in_order(packed, until).await {
             moved = moved.max(assign_results(&positions, outcome, waiting, results));
         }
         moved
@@ -186,7 +237,7 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
         &self,
         waiting: &[(usize, PreparedEvent)],
         until: Instant,
-    ) -> HashMap<TenantId, Result<Arc<TenantRouting>, ApiError>> {
+    ) -> RoutingByTenant {
         let mut tenants = self.look_up_tenants(waiting.iter().map(|(_, prepared)| &prepared.tenant));
         let missing =
             |error: &Result<Arc<TenantRouting>, ApiError>| matches!(error, Err(ApiError::NotFound { .. }));
@@ -226,10 +277,7 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
 
     /// Looks up the tenants and their routes. This needs no blocking thread: every event reads these rows, so they stay
     /// in memory.
-    fn look_up_tenants<'t>(
-        &self,
-        tenants: impl Iterator<Item = &'t TenantId>,
-    ) -> HashMap<TenantId, Result<Arc<TenantRouting>, ApiError>> {
+    fn look_up_tenants<'t>(&self, tenants: impl Iterator<Item = &'t TenantId>) -> RoutingByTenant {
         let view = self.log.view();
         let mut found = HashMap::new();
         for id in tenants {
@@ -284,16 +332,37 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
         })
     }
 
-    async fn propose(
-        &self,
-        packed: PackedCommand,
-        until: Instant,
-    ) -> (Vec<usize>, Result<(Response, ConsistencyToken), ApiError>) {
+    /// Proposes commands in order, without waiting for one's result before proposing the next.
+    async fn propose_in_order(&self, commands: Vec<PackedCommand>, until: Instant) -> Vec<ProposalOutcome> {
+        // The commands share one deadline, so that none is sent after an earlier one has expired.
+        let deadline = (until - PROPOSAL_MARGIN).max(Instant::now() + PROPOSAL_TIME_MIN);
+        // Order: if Tokio made these futures yield, they could resume in a different order.
+        let propose = move |packed| unconstrained(self.propose(packed, deadline, until));
+        if !commands.iter().any(|packed| fan_out::is_wide(&packed.command)) {
+            return join_all(commands.into_iter().map(propose)).await;
+        }
+        let count = commands.len();
+        let wait_until = waiting_deadline(until);
+        let admitted = stream::iter(commands).then(move |packed| async move {
+            (self.fan_out.acquire(&packed.command, wait_until).await, packed)
+        });
+        let proposals = admitted.map(move |(permit, packed)| async move {
+            match permit {
+                Ok(_permit) => propose(packed).await,
+                Err(error) => (packed.indexes, Err(error)),
+            }
+        });
+        // Box the stream, so that it does not increase the size of every publish call's future.
+        let outcomes = proposals.buffer_unordered(count).boxed();
+        outcomes.collect().await
+    }
+
+    async fn propose(&self, packed: PackedCommand, deadline: Instant, until: Instant) -> ProposalOutcome {
         let command = Command::AcceptEvents(packed.command);
         if let Err(error) = check_format_supports_command(&command, &self.log.view()) {
             return (packed.indexes, Err(error));
         }
-        let outcome = match timeout_at(until, self.log.propose(command)).await {
+        let outcome = match timeout_at(until, self.log.propose(command, deadline)).await {
             Ok(Ok(proposed)) => Ok((proposed.response, proposed.token)),
             Ok(Err(error)) => Err(error.into()),
             Err(_) => Err(ApiError::Unknown {
@@ -318,7 +387,7 @@ fn assign_results(
     positions: &[usize],
     outcome: Result<(Response, ConsistencyToken), ApiError>,
     waiting: &[(usize, PreparedEvent)],
-    results: &mut PublishResults,
+    results: &PublishResults,
 ) -> Option<LogIndex> {
     let (responses, token) = match outcome {
         Ok((Response::Events(responses), token)) if responses.len() == positions.len() => (responses, token),
@@ -366,10 +435,8 @@ fn assign_results(
     moved
 }
 
-fn set_result(results: &mut PublishResults, position: usize, result: Result<AcceptedEvent, ApiError>) {
-    if let Some(at) = results.get_mut(position) {
-        *at = Some(result);
-    }
+fn set_result(results: &PublishResults, position: usize, result: Result<AcceptedEvent, ApiError>) {
+    results[position].get_or_init(|| result);
 }
 
 fn unknown_tenant_error(id: &TenantId) -> ApiError {

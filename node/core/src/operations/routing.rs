@@ -12,6 +12,8 @@ use pushrail_model::ids::{DestinationNo, LogIndex, TenantId, TenantNo};
 use pushrail_model::route::{DecisionReason, NOTICE_PREFIX, Pattern, Route, RoutingDecision};
 use pushrail_model::tenant::Tenant;
 
+use crate::operations::fan_out::NARROW_DESTINATIONS_MAX;
+
 /// The maximum number of tenants whose routes are cached. A tenant with a few routes uses about half a kilobyte.
 const TENANTS_MAX: usize = 32_768;
 
@@ -79,6 +81,12 @@ impl TenantRouting {
                 .collect(),
             routes,
         }
+    }
+
+    /// Whether the tenant's events may have to wait before they are proposed, for filters or because they have many
+    /// destinations.
+    pub(crate) fn may_delay_events(&self) -> bool {
+        !self.filters.is_empty() || self.routes.len() > NARROW_DESTINATIONS_MAX
     }
 
     /// Whether any route matches this type.

@@ -24,6 +24,9 @@ use super::*;
 #[derive(Default)]
 struct FakeCluster {
     inner: Mutex<FakeClusterState>,
+    fan_out: FanOutLimiter,
+    /// While this is locked, proposals with more than one delivery wait.
+    stall: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
@@ -109,6 +112,7 @@ impl FakeCluster {
             },
             routing: &RoutingCache::default(),
             quotas: &QuotaChecker::default(),
+            fan_out: &self.fan_out,
             hash_key: &OnceLock::new(),
             are_notices: false,
             trace,
@@ -132,7 +136,10 @@ impl ReplicatedLog for FakeCluster {
 
     fn announce_proposal(&self) -> impl Send {}
 
-    async fn propose(&self, command: Command) -> Result<AppliedProposal, ProposeError> {
+    async fn propose(&self, command: Command, _deadline: Instant) -> Result<AppliedProposal, ProposeError> {
+        if command.weight() > 1 {
+            drop(self.stall.lock().await);
+        }
         let mut inner = self.lock();
         inner.proposals += 1;
         if let Some(error) = &inner.broken {
@@ -206,12 +213,16 @@ fn put_destination(id: &str) -> Command {
 }
 
 fn put_route(id: &str, pattern: &str) -> Command {
+    put_route_to(id, pattern, "hook")
+}
+
+fn put_route_to(id: &str, pattern: &str, destination: &str) -> Command {
     Command::PutRoute(PutRoute {
         tenant: "acme".parse().unwrap(),
         id: id.parse().unwrap(),
         patterns: pattern.parse().unwrap(),
         disabled: false,
-        destination: "hook".parse().unwrap(),
+        destination: destination.parse().unwrap(),
         request_id: format!("make-{id}"),
         actor: None,
         filter: String::new(),
@@ -276,6 +287,41 @@ async fn batch_returns_results_in_order() {
     assert_eq!(results[5], Err(ApiError::KeyConflict { event: first.event }));
     // The events belong to two partitions, so they need two commands.
     assert_eq!(cluster.lock().proposals, 2);
+}
+
+#[tokio::test]
+async fn wide_fan_out_proposes_only_first_events_while_log_is_slow() {
+    let cluster = FakeCluster::new_initialized();
+    cluster.apply_external(put_tenant("globex"));
+    for id in (1..100).map(|number| format!("d{number}")) {
+        cluster.apply_external(put_destination(&id));
+        cluster.apply_external(put_route_to(&id, "**", &id));
+    }
+    cluster.lock().lags = true;
+    let wide = || cluster.publish(vec![event("acme"); 100]);
+
+    let stall = cluster.stall.lock().await;
+    let (stalled, other) = join(wide(), cluster.publish(vec![event("globex")])).await;
+    drop(stall);
+    let accepted = wide().await;
+
+    assert!(other[0].is_ok(), "{other:?}");
+    let (proposed, rest) = stalled.split_at(80);
+    assert!(
+        proposed
+            .iter()
+            .all(|result| matches!(result, Err(ApiError::Unknown { .. })))
+    );
+    assert!(
+        rest.iter()
+            .all(|result| matches!(result, Err(ApiError::Busy { .. })))
+    );
+    assert!(
+        accepted
+            .into_iter()
+            .map(|result| result.unwrap().event.seq)
+            .is_sorted()
+    );
 }
 
 #[tokio::test]
