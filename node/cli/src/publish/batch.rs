@@ -1,12 +1,13 @@
 //! Publishes a file of events in batches, in order, and prints the results as they arrive.
 
+use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
 
 use indicatif::{ProgressBar, ProgressStyle};
 use pushrail_api::event_lines::outcome::as_json;
 use pushrail_api::event_lines::{Batch, Numbered};
-use pushrail_api::failure;
 use pushrail_api::v1::{PublishBatchRequest, PublishResult, Receipt, publish_result};
+use pushrail_api::{Accepted, failure, reasons};
 use tonic::Status;
 
 use super::invalid_json_warning;
@@ -31,17 +32,7 @@ pub(super) async fn publish(session: &Session, batch: Batch, key: &str) -> Resul
     let mut calls = split_into_calls(events).into_iter();
     session.set_pending_write("--idempotency-key", key);
     for call in calls.by_ref() {
-        let request = PublishBatchRequest {
-            events: call.iter().map(|item| item.event.clone()).collect(),
-        };
-        let (results, call_error) = match session.client.publish_batch(request).await {
-            Ok(response) => (per_event_results(response.results, call.len()), None),
-            Err(error) => {
-                let call_error = CliError::from_client_error("publish", &error);
-                let rejected = EventError::from_call_error(&call_error, &error);
-                (vec![Err(rejected); call.len()], Some(call_error))
-            }
-        };
+        let (results, call_error) = publish_call(session, &call).await;
         for (numbered, result) in call.iter().zip(results) {
             print_result(session, numbered, index, &result)?;
             index += 1;
@@ -64,6 +55,47 @@ pub(super) async fn publish(session: &Session, batch: Batch, key: &str) -> Resul
     bar.finish_and_clear();
     session.warn(&format!("{} of {total} accepted", tally.accepted));
     tally.check_all_accepted(key)
+}
+
+/// Returns one result for each event, and the error if a whole request failed.
+///
+/// A node may have time for only the first events. The others are sent again for as long as that makes progress,
+/// because the next call's events would otherwise overtake them.
+async fn publish_call(
+    session: &Session,
+    call: &[Numbered],
+) -> (Vec<Result<Receipt, EventError>>, Option<CliError>) {
+    // Every event has an idempotency key, so one whose outcome is unknown can be sent again too.
+    let transient = [Some(reasons::NODE_BUSY.name), Some(reasons::NO_QUORUM.name)];
+    let is_transient = |error: &EventError| transient.contains(&error.rejection.reason.as_deref());
+    let mut results = BTreeMap::<usize, Result<Receipt, EventError>>::new();
+    let mut pending: Vec<usize> = (0..call.len()).collect();
+    loop {
+        let sent = pending.len();
+        let request = PublishBatchRequest {
+            events: pending.iter().map(|at| call[*at].event.clone()).collect(),
+        };
+        let (latest, call_error) = match session.client.publish_batch(request).await {
+            Ok(response) => (per_event_results(response.results, sent), None),
+            Err(error) => {
+                let call_error = CliError::from_client_error("publish", &error);
+                let rejected = EventError::from_call_error(&call_error, &error);
+                (vec![Err(rejected); sent], Some(call_error))
+            }
+        };
+        for (at, result) in pending.iter().zip(latest) {
+            // A later rejection does not show that an earlier request was rejected too.
+            let earlier = results.get(at).and_then(|result| result.as_ref().err());
+            let is_unknown = earlier.is_some_and(|error| error.rejection.accepted == Some(Accepted::Unknown));
+            if result.is_ok() || !is_unknown {
+                results.insert(*at, result);
+            }
+        }
+        pending.retain(|at| results[at].as_ref().is_err_and(is_transient));
+        if call_error.is_some() || pending.is_empty() || pending.len() == sent {
+            return (results.into_values().collect(), call_error);
+        }
+    }
 }
 
 /// Prints a single warning that covers every event that has a JSON content type but a payload that is not valid JSON.
