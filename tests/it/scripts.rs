@@ -1,9 +1,13 @@
 //! Tests filters and transforms on real nodes. Their results are recorded, and a failed script causes a dead letter.
 
+use std::time::{Duration, SystemTime};
+
 use harness::api_client::event;
+use harness::cluster::ClusterOptions;
 use harness::receiver::SignatureCheck;
 use harness::response_script::ResponseScript;
 use pushrail_api::v1;
+use pushrail_api::v1::publish_result::Result as PublishResult;
 
 use crate::terminal::{CliTerminal, assert_contains};
 use crate::test_env::TestEnv;
@@ -152,6 +156,15 @@ async fn handler_can_modify_or_cancel_request() {
         &terminal.wait_for_explanation(&events[2], "⇒ dead").await,
         "not public",
     );
+    terminal
+        .wait_for_explanation(&events[2], "(missing), not sent")
+        .await;
+    assert_contains(
+        &terminal
+            .run_ok("pushrail dlq list --destination hook --cause missing -o json")
+            .replace(' ', ""),
+        r#""not_sent":true"#,
+    );
     terminal.wait_for_explanation(&events[3], "⇒ delivered").await;
     let [request] = &env.receiver.requests()[..] else {
         panic!("one request")
@@ -172,4 +185,177 @@ async fn handler_can_modify_or_cancel_request() {
     );
     terminal.run_ok("pushrail deliveries replay --since 1h --retransform --wait");
     env.wait_for_events(&env.endpoints[0], 4).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn transform_keeps_digits_of_copied_numbers() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    env.create_webhook("acme", "hook", ResponseScript::default())
+        .await;
+    let terminal = CliTerminal::new(&mut env);
+    let amount = r#"{"a":99999999999999.99}"#;
+    // JavaScript cannot tell these two numbers apart.
+    let twins = r#"{"a":99999999999999.99,"b":99999999999999.98}"#;
+    let nearly_one = r#"{"a":1.0000000000000000001}"#;
+    let odd = r#"{"\"1":[1e400,-1E+400,null,-1e-400,0,1.123456789012345678,99999999999999.13,99999999999999.12],"b":[9007199254740993,9007199254740993.0]}"#;
+    let cases = [
+        ("data", odd, odd),
+        ("handler = w => w", odd, odd),
+        ("JSON.stringify(data)", twins, twins),
+        (
+            "handler = w => ({rawPayload: JSON.stringify(w.payload)})",
+            twins,
+            twins,
+        ),
+        ("data.a", "\u{feff}{\"a\":1e400}", "1e400"),
+        ("data.a", amount, "99999999999999.99"),
+        (
+            "({...data, at: new Date(0).getFullYear()})",
+            amount,
+            r#"{"a":99999999999999.99,"at":1970}"#,
+        ),
+        (
+            "[typeof data.a, -data.a, String(data.a), 99999999999999.98]",
+            amount,
+            r#"["number",-99999999999999.98,"99999999999999.98",99999999999999.98]"#,
+        ),
+        (
+            "({a: data.b, b: data.a})",
+            twins,
+            r#"{"a":99999999999999.98,"b":99999999999999.99}"#,
+        ),
+        (
+            "Object.entries(data).sort((x, y) => x[1] - y[1])",
+            twins,
+            r#"[["a",99999999999999.98],["b",99999999999999.98]]"#,
+        ),
+        (
+            "({a: Math.round(data.a), b: data.a, c: 1})",
+            nearly_one,
+            r#"{"a":1,"b":1.0000000000000000001,"c":1}"#,
+        ),
+        (
+            "(() => { while (data.a !== 1); return data })()",
+            nearly_one,
+            nearly_one,
+        ),
+        (
+            "data",
+            "[10.50,0.30000000000000004]",
+            "[10.5,0.30000000000000004]",
+        ),
+    ];
+
+    for (index, (source, payload, expected)) in cases.into_iter().enumerate() {
+        terminal.run_ok(&format!(
+            "pushrail destinations update hook --transform '{source}'"
+        ));
+        env.api()
+            .publish(event("acme", "hook.made", payload))
+            .await
+            .unwrap();
+        env.wait_for_events(&env.endpoints[0], index + 1).await;
+
+        let request = env.receiver.requests().pop().unwrap();
+        assert_eq!(str::from_utf8(&request.body), Ok(expected), "{source}");
+    }
+    terminal.run_ok("pushrail destinations update hook --transform 'Array(1000).fill(data)'");
+    let long = terminal.publish(&format!("0.{}", "3".repeat(2000)));
+    terminal.wait_for_explanation(&long, "1 MiB").await;
+}
+
+/// A filter that takes 25 ms and selects nothing.
+const SLOW_FILTER: &str = "(() => { const t = Date.now(); while (Date.now() - t < 25); return false })()";
+
+async fn publish_batch(env: &TestEnv, events: Vec<v1::NewEvent>) -> Vec<PublishResult> {
+    let response = env
+        .api()
+        .publisher()
+        .publish_batch(v1::PublishBatchRequest { events })
+        .await;
+    let results = response.unwrap().into_inner().results;
+    results.into_iter().map(|result| result.result.unwrap()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn slow_filter_fails_only_its_tenants_last_events() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    env.create_webhook("acme", "hook", ResponseScript::default())
+        .await;
+    env.create_webhook("globex", "hook", ResponseScript::default())
+        .await;
+    let terminal = CliTerminal::new(&mut env);
+    let create = "pushrail routes create --pattern 'order.*' --destination hook";
+    terminal.run_ok(&format!("{create} --filter '{SLOW_FILTER}'"));
+    terminal.run_ok(&format!("{create} --filter 'data > 0' --tenant globex"));
+    // Start the script process, which can take long on a busy machine.
+    terminal.run_ok("pushrail publish --tenant globex --type order.paid --data 1");
+    let mut events = vec![event("acme", "order.paid", "1"); 249];
+    events.extend([
+        event("acme", "hook.unfiltered", "1"),
+        event("globex", "order.paid", "1"),
+    ]);
+
+    let mut results = publish_batch(&env, events).await;
+
+    assert!(matches!(results.pop(), Some(PublishResult::Accepted(_))));
+    let is_busy = |result: &PublishResult| format!("{result:?}").contains("too many filters to evaluate");
+    let proposed = results.iter().position(is_busy).unwrap();
+    assert!(
+        proposed > 0 && results[proposed..].iter().all(is_busy),
+        "{results:?}"
+    );
+    let count = "echo \"<$(pushrail events list --all -o name --consistency linearizable | wc -l)>\"";
+    terminal.wait_for_output(count, &format!("<{proposed}>")).await;
+    // The command line sends the remaining events again.
+    let lines = r#"seq 150 | sed 's/.*/{"type":"order.paid","data":&}/'"#;
+    let ids = terminal.run_ok(&format!("{lines} | pushrail publish --batch-file - -o name"));
+    assert!(ids.lines().count() == 150 && ids.lines().is_sorted(), "{ids}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backfills_yield_to_new_events() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    env.api().create_tenant("acme").await.unwrap();
+    let terminal = CliTerminal::new(&mut env);
+    publish_batch(&env, vec![event("acme", "order.paid", "1"); 64]).await;
+    let hook = env
+        .create_webhook("acme", "hook", ResponseScript::default())
+        .await;
+    // With these routes, filtering the stored events takes twice as long as a publish call may.
+    for number in 0..6 {
+        terminal.run_ok(&format!(
+            "pushrail routes create r{number} --pattern 'order.*' --destination hook --filter '!{SLOW_FILTER}'"
+        ));
+    }
+    terminal.run_ok("pushrail routes create --pattern 'user.*' --destination hook --filter 'data > 1'");
+    let request = v1::CountBackfillRequest {
+        tenant: "acme".to_owned(),
+        destination: "hook".to_owned(),
+        since: Some((SystemTime::now() - Duration::from_secs(3600)).into()),
+        ..Default::default()
+    };
+
+    let count = env
+        .api()
+        .deliveries()
+        .count_backfill(request.clone())
+        .await
+        .unwrap()
+        .into_inner();
+    let backfill = v1::BackfillDeliveriesRequest {
+        tenant: request.tenant,
+        destination: request.destination,
+        since: request.since,
+        ..Default::default()
+    };
+    env.api().deliveries().backfill(backfill).await.unwrap();
+    env.wait_for_events(&hook, 2).await;
+    let published = env.api().publish(event("acme", "user.made", "1")).await;
+
+    assert!(
+        (1..64).contains(&count.to_send) && !count.next_page_token.is_empty(),
+        "{count:?}"
+    );
+    assert!(published.is_ok(), "{published:?}");
 }
