@@ -230,6 +230,7 @@ impl BatcherHandle {
         required_term: Option<u64>,
         deadline: Instant,
     ) -> Result<AppliedProposals, ProposeError> {
+        commands.iter().try_for_each(check_key_count)?;
         let queue = if let Some(Command::AcceptEvents(_)) = commands.first() {
             &self.events
         } else {
@@ -289,6 +290,20 @@ fn encode_commands(commands: Vec<Command>) -> Bytes {
         lowest_open: BatchNumber(0),
         commands,
     })
+}
+
+/// Enforces the limit of `RewrapKeys`. `apply` cannot do that, because released versions apply a command of any length.
+fn check_key_count(command: &Command) -> Result<(), ProposeError> {
+    if let Command::RewrapKeys(command) = command
+        && command.keys.len() > limits::COMMAND_KEYS_MAX
+    {
+        return Err(not_accepted_error(format!(
+            "the command has {} keys, but the limit is {}",
+            command.keys.len(),
+            limits::COMMAND_KEYS_MAX
+        )));
+    }
+    Ok(())
 }
 
 pub(crate) fn not_accepted_error(reason: impl Into<String>) -> ProposeError {

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use pushrail_machine::codec;
-use pushrail_machine::command::Batch;
-use pushrail_model::ids::{BatchNumber, BootId, NodeId};
+use pushrail_machine::command::{Batch, Command, RewrapKeys, SealedKey};
+use pushrail_model::ids::{BatchNumber, BootId, EventId, EventSeq, NodeId, TenantNo};
 use pushrail_model::limits;
+use pushrail_model::shard::Partition;
 use pushrail_raft::error::InitError;
 use pushrail_raft::replica::ProposalUrgency;
 use pushrail_raft::wire::proto;
@@ -223,6 +224,34 @@ async fn batch_from_earlier_boot_is_retired() {
 
     assert!(matches!(late[0], Outcome::Retired(_)), "{late:?}");
     assert!(!has_tenant(&cluster.replica(leader).view(), "late"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn too_many_keys_are_not_proposed() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let leader = cluster.leader().await;
+    let key = SealedKey {
+        tenant: TenantNo(1),
+        event: EventId {
+            partition: Partition::for_tenant(&"acme".parse().unwrap()),
+            seq: EventSeq {
+                index: 1,
+                position: 0,
+            },
+        },
+        sealed: Bytes::new(),
+    };
+    let keys = vec![key; limits::COMMAND_KEYS_MAX + 1];
+
+    let result = cluster
+        .replica(leader)
+        .propose(Command::RewrapKeys(RewrapKeys { keys }))
+        .await;
+
+    assert_eq!(
+        result.unwrap_err().to_string(),
+        "not accepted: the command has 513 keys, but the limit is 512"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
