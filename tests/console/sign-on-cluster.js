@@ -49,6 +49,7 @@ export async function startCluster(people) {
     ca_file = "${made.provider.caFile}"
     scopes = ["email", "groups"]
     operator_groups = ["site reliability"]
+    hosted_domains = ["Example.com"]
     reader_groups = ["support"]`,
   );
 

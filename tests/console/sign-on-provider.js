@@ -22,10 +22,10 @@ export function signingKey(alg) {
 }
 
 /** Returns a token with changed claims, signed with `signer`. */
-export function resign(token, changes, { alg, kid, key }) {
+export function resign(token, changes, { key, ...header }) {
   const encode = (value) => Buffer.from(JSON.stringify(value)).toString("base64url");
   const claims = JSON.parse(Buffer.from(token.split(".")[1], "base64url"));
-  const signed = `${encode({ alg, kid })}.${encode({ ...claims, ...changes })}`;
+  const signed = `${encode(header)}.${encode({ ...claims, ...changes })}`;
   const signature = key ? sign("sha256", Buffer.from(signed), { key, dsaEncoding: "ieee-p1363" }) : "";
   return `${signed}.${signature.toString("base64url")}`;
 }
@@ -63,12 +63,12 @@ export async function provider(port, redirectUrl, people) {
         clientAuthMethods: [authentication],
         jwks: { keys: [{ ...key.export({ format: "jwk" }), kid }] },
         pkce: { required: () => true },
-        claims: { email: ["email"], groups: ["groups"] },
+        claims: { openid: ["sub", "hd"], email: ["email"], groups: ["groups"] },
         conformIdTokenClaims: groupsInUserInfo,
         cookies: { keys: [randomUUID()] },
         features: { devInteractions: { enabled: false } },
         ttl: { AccessToken: HOUR, Grant: HOUR, IdToken: HOUR, Interaction: HOUR, Session: HOUR },
-        findAccount: (_, sub) => ({ accountId: sub, claims: () => ({ sub, ...people[sub] }) }),
+        findAccount: (_, sub) => ({ accountId: sub, claims: () => ({ sub, hd: "example.com", ...people[sub] }) }),
       });
       oidc.use(async (context, next) => {
         await next();

@@ -47,6 +47,14 @@ async function fails(page, reason) {
   await eventually(() => assert.ok(cluster.log.includes(reason, start), `${reason}: ${cluster.log.slice(start)}`));
 }
 
+/** Signs in at the provider, and returns the URL of the callback without opening it. */
+async function callbackUrl(page, next = "/console/tenants") {
+  const form = (await page.request.get(`${url}/sign-on`, { params: { next } })).url();
+  const step = async (response) => new URL((await response).headers().location, form).href;
+  const resume = await step(page.request.post(form, { form: { user: ANN }, maxRedirects: 0 }));
+  return step(page.request.get(resume, { maxRedirects: 0 }));
+}
+
 /** Makes the provider issue ID tokens with changed claims. */
 function issue(changes, signer = provider.signer) {
   provider.alter["/token"] = ({ body }) => {
@@ -115,6 +123,11 @@ describe("single sign-on", () => {
       assert.match(await (await signOn(page, "nobody")).text(), /reported no groups/);
       issue({ _claim_names: { groups: "src1" } });
       assert.match(await (await signOn(page, "nobody")).text(), /more groups than it can report/);
+      for (const hd of [undefined, "example.org"]) {
+        issue({ hd });
+        assert.match(await (await signOn(page, ANN)).text(), /Sign in with your work account/);
+      }
+      provider.alter = {};
       await page.context().clearCookies();
       await page.goto(`${url}/sign-on`);
       await press(page, "Cancel");
@@ -130,23 +143,59 @@ describe("single sign-on", () => {
   );
 
   scenario("a callback works once, only in the browser that started, and leads only to the console", async (page) => {
-    let callback = (await page.request.get(`${url}/sign-on`)).url();
-    const step = async (response) => new URL((await response).headers().location, callback).href;
-    callback = await step(page.request.post(callback, { form: { user: ANN }, maxRedirects: 0 }));
-    callback = await step(page.request.get(callback, { maxRedirects: 0 }));
+    const callback = await callbackUrl(page);
     const [{ name, value }] = await page.context().cookies(callback);
     const status = async (address, headers) => (await fetch(address, { headers, redirect: "manual" })).status;
     const own = { cookie: `${name}=${value}` };
 
     assert.equal(await status(callback), 401);
     assert.equal(await status(callback.replace("state=", "state=x"), own), 401);
-    assert.equal(await status(callback, { ...own, origin: "null" }), 303);
+    assert.equal(await status(callback.replace("iss=", "iss=x"), own), 503);
+    assert.equal(await status(callback.replace("iss=", "other="), own), 503);
+    // A node of version 0.2.0 gives the cookie this name.
+    assert.equal(await status(callback, { cookie: `pushrail-sign-on=${value}`, origin: "null" }), 303);
     assert.equal(await status(callback, own), 503);
     const elsewhere = (await receiver()).url;
     for (const next of [elsewhere, elsewhere.replace("http:", ""), `/console/tenants?q=${"x".repeat(4000)}`]) {
       const response = await signOn(page, ANN, next);
       assert.ok(response.ok() && response.url().startsWith(url), response.url());
     }
+  });
+
+  scenario("tabs sign in independently, and many visits cause few cookies and discovery calls", async (page) => {
+    const visit = (next) => page.request.get(`${url}/sign-on`, { params: { next }, maxRedirects: 0 });
+    const pending = async () => (await page.context().cookies(`${url}/sign-on`)).length;
+    let calls = 0;
+    provider.alter[DISCOVERY] = () => {
+      calls += 1;
+    };
+    const start = Date.now();
+    await Promise.all(Array.from({ length: 20 }, () => fetch(`${url}/sign-on`, { redirect: "manual" })));
+    for (let count = 0; count < 7; count += 1) await visit("/console");
+    assert.ok(calls <= 1 + (Date.now() - start) / 10_000, `${calls} calls`);
+    assert.equal(await pending(), 5);
+    for (let count = 0; count < 3; count += 1) await visit(`/console/tenants?q=${"x".repeat(1900)}`);
+    assert.equal(await pending(), 2);
+
+    const first = await callbackUrl(page);
+    const second = (await visit("/console/cluster")).headers().location;
+    assert.equal((await page.request.get(first)).url(), `${url}/tenants`);
+    assert.equal((await page.request.get(second)).url(), `${url}/cluster`);
+  });
+
+  scenario("unused claims and fields may have any type, and a key may be listed twice", async (page) => {
+    const unused = { amr: "pwd", address: "Rome", email: ["a@b"], email_verified: "True", updated_at: "2026-01-01" };
+    provider.alter = {
+      [DISCOVERY]: ({ body }) => Object.assign(body, { registration_endpoint: "", subject_types_supported: 7 }),
+      "/jwks": (context) => {
+        context.body = { keys: [{ kty: "new" }, ...context.body.keys, ...context.body.keys] };
+      },
+      "/token": ({ body }) => {
+        const id_token = resign(body.id_token, { ...unused, nbf: Date.now() / 1000 + 60 }, provider.signer);
+        Object.assign(body, { id_token, expires_in: "3600", scope: ["openid"], token_type: undefined });
+      },
+    };
+    await succeeds(page, ANN);
   });
 
   scenario(
@@ -177,7 +226,12 @@ describe("single sign-on", () => {
       ["claim azp", { aud: [CLIENT.client_id, "another"] }],
       ["claim azp", { azp: "another" }],
       ["Expired", { exp: 1 }],
-      ["remove profile from sign_on.scopes", { updated_at: "2026-01-01T00:00:00Z" }],
+      ["claim exp must be a number", { exp: undefined }],
+      ["claim nbf must be at most", { nbf: Date.now() / 1000 + 86_400 }],
+      ["claim nbf must be a number", { nbf: "soon" }],
+      ["unsupported alg", {}, { alg: "HS256" }],
+      ["unsupported typ", {}, { ...provider.signer, typ: "at+jwt" }],
+      ["unsupported crit", {}, { ...provider.signer, crit: ["b64"] }],
       ["No signature", {}, { alg: "none" }],
       ["Signature verification failed", {}, { ...signingKey(provider.signer.alg), kid: provider.signer.kid }],
     ]) {
@@ -199,6 +253,7 @@ describe("single sign-on", () => {
       await fails(page, reason);
     }
     provider.alter = {};
+    await eventually(() => succeeds(page, ANN));
     writeFileSync(cluster.secretFile, "outdated");
     await fails(page, "invalid_client");
     writeFileSync(cluster.secretFile, CLIENT.client_secret);
@@ -221,10 +276,13 @@ describe("single sign-on", () => {
           assert.equal((await fetch(`${url}/${path}`, { headers, redirect: "manual" })).status, expected);
         });
       await opens(operator, "cluster", 200);
+      await page.context().clearCookies();
+      const callback = await callbackUrl(page);
+      const [{ name, value }] = await page.context().cookies(callback);
       const called = new Promise((resolve) => {
         provider.alter[DISCOVERY] = () => new Promise(() => resolve());
       });
-      const hanging = fetch(`${url}/sign-on`, { redirect: "manual" });
+      const hanging = fetch(callback, { headers: { cookie: `${name}=${value}` }, redirect: "manual" });
       await called;
 
       await cluster.restart("operator_groups=another", "reader_groups=site reliability");

@@ -44,6 +44,8 @@ pub struct PortalLinkOptions {
 pub struct StartedSignOn {
     /// The provider's page to which the browser is sent.
     pub url: String,
+    /// The `state` parameter, which the provider returns in the callback.
+    pub state: String,
     /// The encrypted state of the sign-in, which the browser must keep until it returns.
     pub cookie: String,
 }
@@ -54,6 +56,8 @@ pub struct SignOnCallback<'a> {
     pub cookies: &'a [String],
     /// The `state` parameter.
     pub state: &'a str,
+    /// The `iss` parameter.
+    pub issuer: &'a str,
     /// The authorization code.
     pub code: &'a str,
     /// The provider's error code.

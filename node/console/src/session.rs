@@ -195,17 +195,22 @@ fn clear_portal_cookies(request: &ConsoleRequest, response: &mut Response) {
 }
 
 pub(super) fn cookie_values(headers: &HeaderMap, name: &str) -> Vec<String> {
+    let found = find_cookies(headers, |cookie_name| cookie_name == name).into_iter();
+    found.take(COOKIES_MAX).map(|(_, value)| value).collect()
+}
+
+/// Returns the name and value of each cookie whose name matches, in the order of the request.
+pub(super) fn find_cookies(headers: &HeaderMap, matches: impl Fn(&str) -> bool) -> Vec<(String, String)> {
     let mut found = Vec::new();
     for header in headers.get_all(COOKIE) {
         let header = String::from_utf8_lossy(header.as_bytes());
         let pairs = header.split(';').filter_map(|pair| pair.trim().split_once('='));
         found.extend(
             pairs
-                .filter(|(cookie_name, _)| *cookie_name == name)
-                .map(|(_, value)| value.to_owned()),
+                .filter(|(name, _)| matches(name))
+                .map(|(name, value)| (name.to_owned(), value.to_owned())),
         );
     }
-    found.truncate(COOKIES_MAX);
     found
 }
 

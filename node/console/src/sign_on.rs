@@ -3,6 +3,7 @@
 
 use askama::Template;
 use pushrail_api::failure;
+use pushrail_model::format::FORMAT_V4;
 use tonic::{Code, Status};
 
 use crate::backend::SignOnCallback;
@@ -18,9 +19,14 @@ pub const SIGN_ON_CALLBACK: &str = "/console/sign-on/callback";
 /// How long a person has to sign in at the provider. It leaves time to set up a second factor.
 pub const SIGN_ON_SECONDS_MAX: i64 = 15 * 60;
 
-/// The cookie that holds an unfinished sign-in.
+/// The prefix of the cookies that each hold an unfinished sign-in. Version 0.2.0 uses one cookie with this name.
 const PENDING_COOKIE: &str = "pushrail-sign-on";
-/// The maximum length of the URL that opens after the sign-in. It must fit in that cookie.
+/// The maximum number and total size of these cookies. Many proxies reject a request header above 8 KiB.
+const PENDING_COOKIES_MAX: usize = 5;
+const PENDING_BYTES_MAX: usize = 6000;
+/// The size of the largest cookie that is set under two names. Many proxies reject response headers above 4 KiB.
+const COPIED_BYTES_MAX: usize = 1000;
+/// The maximum length of the URL that opens after the sign-in. It must fit in a cookie.
 const NEXT_BYTES_MAX: usize = 2000;
 
 #[derive(Template)]
@@ -43,24 +49,33 @@ pub(super) async fn redirect_to_provider(request: &ConsoleRequest) -> PageResult
         Ok(started) => started,
         Err(status) => return render_failure(&status),
     };
-    let cookie = session::format_cookie(
-        PENDING_COOKIE,
-        &started.cookie,
-        SIGN_ON_START,
-        cookie_attributes(request),
-    );
-    session::redirect_with_cookies(
-        &started.url,
-        vec![format!("{cookie}; Max-Age={SIGN_ON_SECONDS_MAX}")],
-    )
+    let own_name = pending_cookie_name(&started.state);
+    // Until the format is raised, the callback may reach a node of version 0.2.0.
+    let names = if request.console.backend.data_format() >= FORMAT_V4 {
+        vec![own_name.as_str()]
+    } else if started.cookie.len() <= COPIED_BYTES_MAX {
+        vec![own_name.as_str(), PENDING_COOKIE]
+    } else {
+        vec![PENDING_COOKIE]
+    };
+    let mut cookies = Vec::new();
+    for name in &names {
+        let cookie = format_pending_cookie(request, name, &started.cookie);
+        cookies.push(format!("{cookie}; Max-Age={SIGN_ON_SECONDS_MAX}"));
+    }
+    cookies.extend(expire_oldest_cookies(request, &names, started.cookie.len()));
+    session::redirect_with_cookies(&started.url, cookies)
 }
 
 /// Exchanges the provider's response for a session.
 pub(super) async fn handle_provider_callback(request: &ConsoleRequest) -> PageResult {
-    let cookies = session::cookie_values(&request.parts.headers, PENDING_COOKIE);
+    let own_name = pending_cookie_name(request.params.get("state"));
+    let own = session::cookie_values(&request.parts.headers, &own_name);
+    let shared = session::cookie_values(&request.parts.headers, PENDING_COOKIE);
     let callback = SignOnCallback {
-        cookies: &cookies,
+        cookies: if own.is_empty() { &shared } else { &own },
         state: request.params.get("state"),
+        issuer: request.params.get("iss"),
         code: request.params.get("code"),
         error: request.params.get("error"),
         error_description: request.params.get("error_description"),
@@ -74,8 +89,8 @@ pub(super) async fn handle_provider_callback(request: &ConsoleRequest) -> PageRe
         Ok(finished) => finished,
         Err(status) => return render_failure(&status),
     };
-    let cookies = vec![
-        session::format_cookie(PENDING_COOKIE, "", SIGN_ON_START, cookie_attributes(request)),
+    let mut cookies = vec![
+        format_pending_cookie(request, &own_name, ""),
         session::format_cookie(
             CONSOLE_COOKIE,
             &finished.token,
@@ -83,7 +98,37 @@ pub(super) async fn handle_provider_callback(request: &ConsoleRequest) -> PageRe
             cookie_attributes(request),
         ),
     ];
+    if callback.cookies == shared {
+        cookies.push(format_pending_cookie(request, PENDING_COOKIE, ""));
+    }
     session::redirect_with_cookies(&finished.next, cookies)
+}
+
+/// Removes the oldest unfinished sign-ins to make room for the cookies `new_names`, which have `value_bytes` each.
+fn expire_oldest_cookies(request: &ConsoleRequest, new_names: &[&str], value_bytes: usize) -> Vec<String> {
+    let is_older = |name: &str| name.starts_with(PENDING_COOKIE) && !new_names.contains(&name);
+    let mut bytes = new_names.len() * value_bytes;
+    let mut expired = Vec::new();
+    // Browsers send the oldest cookie first.
+    let older = session::find_cookies(&request.parts.headers, is_older);
+    for (index, (name, value)) in older.iter().rev().enumerate() {
+        bytes += value.len();
+        if new_names.len() + index >= PENDING_COOKIES_MAX || bytes > PENDING_BYTES_MAX {
+            expired.push(format_pending_cookie(request, name, ""));
+        }
+    }
+    // This limits the size of the response. Later sign-ins remove the remaining cookies.
+    expired.truncate(2 * PENDING_COOKIES_MAX);
+    expired
+}
+
+/// Each sign-in has its own cookie, so that several tabs can sign in at once.
+fn pending_cookie_name(state: &str) -> String {
+    format!("{PENDING_COOKIE}-{state:.8}")
+}
+
+fn format_pending_cookie(request: &ConsoleRequest, name: &str, value: &str) -> String {
+    session::format_cookie(name, value, SIGN_ON_START, cookie_attributes(request))
 }
 
 /// Returns the attributes of the cookies. `Strict` would not work, because the browser arrives from the provider's

@@ -1,21 +1,23 @@
 //! Single sign-on for the console through OpenID Connect: the authorization code flow with PKCE.
 //!
-//! Invariant: a node stores nothing about a sign-in and caches nothing from the provider. Any node can therefore finish
-//! a sign-in that another node started, and the provider's new keys apply at once.
+//! Invariant: a node stores nothing about a sign-in, and a callback uses nothing that is cached. Any node can therefore
+//! finish a sign-in that another node started, and the provider's new keys apply at once.
 //! Invariant: the provider is contacted only while a person signs in, and its tokens are never stored or logged.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use pushrail_console::SIGN_ON_START;
 use pushrail_console::backend::{SignOnCallback, StartedSignOn};
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
 use tracing::{info, warn};
+use url::Url;
 
 use crate::config::sign_on::SignOnConfig;
 use crate::keyring::{Keyring, api_secret};
 use crate::sign_on::client::OidcHttpClient;
+use crate::sign_on::discovery::ProviderMetadata;
 use crate::sign_on::error::{ProviderError, SignOnError, sanitize_message};
 use crate::sign_on::pending::PendingSignIn;
 use crate::sign_on::provider::OidcProvider;
@@ -24,7 +26,9 @@ use crate::text_file;
 
 mod claims;
 mod client;
+mod discovery;
 pub(crate) mod error;
+mod id_token;
 mod pending;
 mod provider;
 pub(crate) mod roles;
@@ -34,6 +38,9 @@ const STEP_TIME_MAX: Duration = Duration::from_secs(10);
 /// The maximum number of sign-ins for which a node calls the provider at the same time. Anyone can start a sign-in, so
 /// this limits the connections and the memory that strangers can use.
 const CONCURRENCY_MAX: usize = 16;
+/// How long new sign-ins reuse a successful and a failed discovery, so that anonymous visits cannot flood the provider.
+const DISCOVERY_TTL: Duration = Duration::from_secs(10);
+const DISCOVERY_FAILURE_TTL: Duration = Duration::from_secs(1);
 /// The maximum length of the client secret.
 const SECRET_BYTES_MAX: usize = 4096;
 
@@ -70,18 +77,32 @@ pub(crate) struct SingleSignOn {
     client: OidcHttpClient,
     keyring: Arc<Keyring>,
     permits: Semaphore,
+    discovery: Mutex<CachedDiscovery>,
+}
+
+struct CachedDiscovery {
+    /// `None` if the discovery failed.
+    authorization_endpoint: Option<Url>,
+    expires_at: Instant,
 }
 
 impl SingleSignOn {
     /// Reads the configured files. Does not contact the provider, so that a node starts while the provider is down.
     pub(crate) fn new(config: &SignOnConfig, keyring: Arc<Keyring>) -> Result<Self, SetupError> {
         read_client_secret(&config.client_secret_file)?;
+        if let Some(warning) = config.warning() {
+            warn!(%warning, "single sign-on may admit unintended accounts");
+        }
         Ok(Self {
             config: config.clone(),
             roles: RoleMapping::new(config),
             client: OidcHttpClient::new(config)?,
             keyring,
             permits: Semaphore::new(CONCURRENCY_MAX),
+            discovery: Mutex::new(CachedDiscovery {
+                authorization_endpoint: None,
+                expires_at: Instant::now(),
+            }),
         })
     }
 
@@ -96,9 +117,30 @@ impl SingleSignOn {
     pub(crate) async fn start_sign_in(&self, next: &str) -> Result<StartedSignOn, SignOnError> {
         let pending = PendingSignIn::new(next, now_seconds());
         let cookie = pending.to_cookie(&self.keyring).ok_or(SignOnError::Keyring)?;
-        let provider = self.run_with_limits(OidcProvider::discover(&self.config, &self.client));
-        let url = provider.await?.authorization_url(&pending);
-        Ok(StartedSignOn { url, cookie })
+        let url = provider::authorization_url(self.authorization_endpoint().await?, &self.config, &pending);
+        Ok(StartedSignOn {
+            url,
+            state: pending.state,
+            cookie,
+        })
+    }
+
+    async fn authorization_endpoint(&self) -> Result<Url, SignOnError> {
+        // The lock is held during the request, so that concurrent visitors share its result.
+        let cached = tokio::time::timeout(STEP_TIME_MAX, self.discovery.lock()).await;
+        let mut cached = cached.map_err(|_| SignOnError::Provider)?;
+        if Instant::now() >= cached.expires_at {
+            let request = ProviderMetadata::fetch(&self.client, &self.config.issuer);
+            let metadata = self.run_with_limits(request).await.ok();
+            let ttl = if metadata.is_some() {
+                DISCOVERY_TTL
+            } else {
+                DISCOVERY_FAILURE_TTL
+            };
+            cached.authorization_endpoint = metadata.map(|metadata| metadata.authorization_endpoint);
+            cached.expires_at = Instant::now() + ttl;
+        }
+        cached.authorization_endpoint.clone().ok_or(SignOnError::Provider)
     }
 
     /// Finishes a sign-in. Returns the person, who has a role, and the console page to open.
@@ -123,7 +165,12 @@ impl SingleSignOn {
             // The file is read for each sign-in, so that the secret can be replaced without a restart.
             let secret = read_client_secret(&self.config.client_secret_file)
                 .map_err(|error| ProviderError::new("read the client secret", &error))?;
-            let provider = OidcProvider::discover(&self.config, &self.client).await?;
+            let provider = OidcProvider {
+                config: &self.config,
+                client: &self.client,
+                metadata: ProviderMetadata::fetch(&self.client, &self.config.issuer).await?,
+            };
+            provider.check_callback_issuer(callback.issuer)?;
             provider.fetch_identity(callback.code, &secret, &pending).await
         };
         let identity = self.run_with_limits(Box::pin(identify)).await?;
@@ -134,6 +181,11 @@ impl SingleSignOn {
             .user_with_groups(&identity.subject, groups.unwrap_or_default());
         let subject = identity.subject;
         let email = identity.email;
+        if !self.config.allows_hosted_domain(&identity.hosted_domain) {
+            let domain = sanitize_message(&identity.hosted_domain);
+            info!(%subject, %email, %domain, "denied a sign-on because the claim hd is not in sign_on.hosted_domains");
+            return Err(SignOnError::WrongDomain { subject });
+        }
         let Some(role) = self.roles.highest_role(&person) else {
             let groups = groups.map(<[String]>::len);
             info!(%subject, %email, groups, "denied a sign-on because no group has a role");

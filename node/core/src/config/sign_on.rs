@@ -15,8 +15,13 @@ use crate::config::parsers::{self, ValueRule, new_rule};
 pub(crate) const GROUPS_MAX: usize = 32;
 /// The maximum number of scopes, which are all sent in one URL.
 const SCOPES_MAX: usize = 32;
+/// The maximum number of hosted domains. A company has only a few.
+const DOMAINS_MAX: usize = 32;
 /// The maximum length of a URL, a client ID, a claim's name, a scope or a group.
 const VALUE_BYTES_MAX: usize = 512;
+
+/// Google's issuer, as its discovery document writes it.
+pub(crate) const GOOGLE_ISSUER: &str = "https://accounts.google.com";
 
 const ISSUER: &str = "sign_on.issuer";
 const CLIENT_ID: &str = "sign_on.client_id";
@@ -41,6 +46,8 @@ pub struct SignOnConfig {
     pub reader_groups: Vec<String>,
     /// The claim that lists a person's groups.
     pub groups_claim: String,
+    /// The values of the claim `hd` that may sign in. If there are none, the claim is not checked.
+    pub hosted_domains: Vec<String>,
     /// The scopes to request in addition to `openid`.
     pub scopes: Vec<String>,
     /// How the client secret is sent.
@@ -64,6 +71,21 @@ pub enum ClientAuthentication {
 }
 
 impl SignOnConfig {
+    /// Returns a warning if the settings are valid, but admit more people than they appear to.
+    pub fn warning(&self) -> Option<&'static str> {
+        let is_google = self.issuer.as_str().trim_end_matches('/') == GOOGLE_ISSUER;
+        (is_google && self.groups_claim == "email" && self.hosted_domains.is_empty()).then_some(
+            "a personal Google account can have a verified address at your domain, even after its owner has left. \
+             Set sign_on.hosted_domains to your Google Workspace domains, so that the claim hd is checked",
+        )
+    }
+
+    /// Whether an account whose claim `hd` is `domain` may sign in.
+    pub(crate) fn allows_hosted_domain(&self, domain: &str) -> bool {
+        let allowed = &self.hosted_domains;
+        allowed.is_empty() || allowed.iter().any(|name| name.eq_ignore_ascii_case(domain))
+    }
+
     /// Reads the configuration keys of the `sign_on` section. Returns `None` if single sign-on is off.
     pub(super) fn read(keys: &mut ConfigKeys) -> Option<Self> {
         let issuer = keys.read_or_default(ISSUER, "", secure_url_rule(""));
@@ -73,6 +95,7 @@ impl SignOnConfig {
         let operator_groups = keys.read_or_default(OPERATOR_GROUPS, "", groups_rule());
         let reader_groups = keys.read_or_default("sign_on.reader_groups", "", groups_rule());
         let groups_claim = keys.read_or_default("sign_on.groups_claim", "groups", string_rule(1));
+        let hosted_domains = keys.read_or_default("sign_on.hosted_domains", "", domains_rule());
         let scopes = keys.read_or_default("sign_on.scopes", "email", scopes_rule());
         let client_authentication = keys.read_or_default(
             "sign_on.client_authentication",
@@ -122,6 +145,7 @@ impl SignOnConfig {
             operator_groups,
             reader_groups,
             groups_claim,
+            hosted_domains,
             scopes,
             client_authentication,
             ca_file,
@@ -221,6 +245,13 @@ fn scopes_rule() -> ValueRule<Vec<String>> {
     })
 }
 
+fn domains_rule() -> ValueRule<Vec<String>> {
+    let allowed = format!("a list of up to {DOMAINS_MAX} domains such as example.com, without wildcards");
+    new_rule(allowed, |text| {
+        collect_valid_items(text.split([',', ' ']), DOMAINS_MAX).filter(|_| !text.contains(['@', '*', '/']))
+    })
+}
+
 fn collect_valid_items<'a>(items: impl Iterator<Item = &'a str>, items_max: usize) -> Option<Vec<String>> {
     let items: Vec<String> = items.filter(|item| !item.is_empty()).map(str::to_owned).collect();
     (items.len() <= items_max && items.iter().all(|item| is_valid_value(item))).then_some(items)
@@ -271,6 +302,7 @@ pub(crate) mod tests {
             (REDIRECT_URL, "", SIGN_ON_CALLBACK),
             (REDIRECT_URL, "https://pushrail.example/console", SIGN_ON_CALLBACK),
             ("sign_on.groups_claim", "", "1 to 512 bytes"),
+            ("sign_on.hosted_domains", "@example.com", "32 domains"),
         ] {
             let error = read_with_overrides(&[(key, value)]).unwrap_err();
 
@@ -278,6 +310,21 @@ pub(crate) mod tests {
             assert!(error.contains(&format!("{key} =")), "{error}");
             assert!(error.contains(expected), "{error}");
         }
+    }
+
+    #[test]
+    fn warns_about_google_addresses_without_domain() {
+        let warns =
+            |changes: &[(&str, &str)]| read_with_overrides(changes).unwrap().unwrap().warning().is_some();
+        let (google, email) = ((ISSUER, GOOGLE_ISSUER), ("sign_on.groups_claim", "email"));
+
+        assert!(warns(&[google, email]));
+        assert!(!warns(&[
+            google,
+            email,
+            ("sign_on.hosted_domains", "example.com")
+        ]));
+        assert!(!warns(&[google]) && !warns(&[email]));
     }
 
     #[test]

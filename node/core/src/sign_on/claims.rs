@@ -1,17 +1,11 @@
-//! Verifies an ID token, and reads a person's identity and groups from claims. The functions do no I/O.
+//! Reads a person's identity and groups from claims. The functions do no I/O.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use openidconnect::core::{CoreIdToken, CoreIdTokenVerifier, CoreJsonWebKeySet};
-use openidconnect::{ClientId, IssuerUrl, Nonce};
-use pushrail_model::json;
 use serde_json::{Map, Value};
 
 use crate::sign_on::error::{ProviderError, sanitize_message};
 
 /// The maximum length of a subject, as OpenID Connect defines it.
 const SUBJECT_BYTES_MAX: usize = 255;
-const ACTION_VERIFY: &str = "verify the ID token";
 
 /// The claims of an ID token or of a response from the UserInfo endpoint.
 pub(super) type Claims = Map<String, Value>;
@@ -22,42 +16,12 @@ pub(super) struct OidcIdentity {
     pub(super) subject: String,
     /// The email address, or empty. It is only logged, because a subject alone often means nothing to an operator.
     pub(super) email: String,
+    /// The Google Workspace domain that manages the account, or empty.
+    pub(super) hosted_domain: String,
     /// The groups, or `None` if the claim is missing.
     pub(super) groups: Option<Vec<String>>,
     /// Whether the provider left the groups out because of their number, as Entra ID does.
     pub(super) has_too_many_groups: bool,
-}
-
-/// Verifies an ID token's signature, issuer, audience, expiry and nonce, and returns its claims.
-pub(super) fn verify_id_token(
-    token: &CoreIdToken,
-    issuer: &IssuerUrl,
-    client_id: &str,
-    keys: CoreJsonWebKeySet,
-    nonce: &str,
-) -> Result<Claims, ProviderError> {
-    // Without the client secret, the verifier rejects symmetric algorithms. It always rejects unsigned tokens.
-    let verifier =
-        CoreIdTokenVerifier::new_public_client(ClientId::new(client_id.to_owned()), issuer.clone(), keys)
-            .allow_any_alg()
-            .set_other_audience_verifier_fn(|_| true);
-    let verified = token.claims(&verifier, &Nonce::new(nonce.to_owned()));
-    let verified = verified.map_err(|error| ProviderError::new(ACTION_VERIFY, &error))?;
-    // Other audiences are acceptable only if the token was issued to this client.
-    let is_ours = match verified.authorized_party() {
-        Some(party) => party.as_str() == client_id,
-        None => verified.audiences().len() == 1,
-    };
-    if !is_ours {
-        return Err(ProviderError::with_reason(
-            ACTION_VERIFY,
-            "its claim azp is not sign_on.client_id",
-        ));
-    }
-    // The groups can be in any claim, so read the verified payload again, without a fixed structure.
-    let text = token.to_string();
-    let payload = URL_SAFE_NO_PAD.decode(text.split('.').nth(1).unwrap_or_default());
-    json::parse_object(payload.unwrap_or_default()).map_err(|error| ProviderError::new(ACTION_VERIFY, &error))
 }
 
 /// Reads an identity whose groups are in the claim `groups_claim`.
@@ -65,14 +29,16 @@ pub(super) fn parse_identity(claims: &Claims, groups_claim: &str) -> Result<Oidc
     let text = |name: &str| claims.get(name).and_then(Value::as_str).unwrap_or_default();
     let subject = text("sub");
     if !(1..=SUBJECT_BYTES_MAX).contains(&subject.len()) || subject.contains(char::is_control) {
-        let reason =
-            format!("the claim sub must have 1 to {SUBJECT_BYTES_MAX} bytes and no control characters");
+        let reason = format!(
+            "the claim sub must be a string of 1 to {SUBJECT_BYTES_MAX} bytes without control characters"
+        );
         return Err(ProviderError::with_reason("identify the person", &reason));
     }
     let elsewhere = claims.get("_claim_names");
     Ok(OidcIdentity {
         subject: subject.to_owned(),
         email: sanitize_message(text("email")),
+        hosted_domain: text("hd").to_owned(),
         groups: parse_groups(claims, groups_claim),
         has_too_many_groups: elsewhere.is_some_and(|names| names.get(groups_claim).is_some()),
     })
@@ -80,10 +46,15 @@ pub(super) fn parse_identity(claims: &Claims, groups_claim: &str) -> Result<Oidc
 
 fn parse_groups(claims: &Claims, name: &str) -> Option<Vec<String>> {
     // Many providers let people enter any address, so only a verified one may grant a role.
-    let is_verified = claims
-        .get("email_verified")
-        .is_some_and(|value| value.as_bool() == Some(true) || value.as_str() == Some("true"));
-    if name == "email" && !is_verified {
+    let is_verified = claims.get("email_verified").is_some_and(|value| {
+        value.as_bool() == Some(true)
+            || value
+                .as_str()
+                .is_some_and(|text| text.eq_ignore_ascii_case("true"))
+    });
+    // With several addresses, it is unknown which of them was verified.
+    let is_ambiguous = claims.get("email").is_some_and(|email| email.get(1).is_some());
+    if name == "email" && (!is_verified || is_ambiguous) {
         return None;
     }
     // A name with dots is either a URL, as in Auth0, or a path into an object, as in Keycloak.
@@ -133,11 +104,17 @@ mod tests {
             ),
             (
                 "email",
-                json!({"email": "a@b", "email_verified": "true"}),
+                json!({"email": "a@b", "email_verified": "True"}),
                 Some("a@b"),
             ),
             ("email", json!({"email": "a@b", "email_verified": false}), None),
             ("email", json!({"email": "a@b"}), None),
+            ("email", json!({"email": "a@b", "email_verified": "False"}), None),
+            (
+                "email",
+                json!({"email": ["a@b", "c@d"], "email_verified": true}),
+                None,
+            ),
         ] {
             let found = parse_groups(claims.as_object().unwrap(), name);
 

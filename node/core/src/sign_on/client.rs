@@ -4,13 +4,11 @@
 
 use std::path::Path;
 
-use futures::future::BoxFuture;
-use openidconnect::{AsyncHttpClient, HttpRequest, HttpResponse};
 use pushrail_adapters::net::trust;
 use reqwest::StatusCode;
-use reqwest::header::ACCEPT;
+use reqwest::header::{ACCEPT, CONTENT_TYPE};
 use reqwest::redirect::Policy;
-use url::Url;
+use url::{Url, form_urlencoded};
 
 use crate::config::sign_on::SignOnConfig;
 use crate::sign_on::SetupError;
@@ -64,26 +62,30 @@ impl OidcHttpClient {
             status => Err(RequestError::Status(status)),
         }
     }
-}
 
-impl<'c> AsyncHttpClient<'c> for OidcHttpClient {
-    type Error = RequestError;
-    type Future = BoxFuture<'c, Result<HttpResponse, RequestError>>;
-
-    fn call(&'c self, request: HttpRequest) -> Self::Future {
-        Box::pin(async move {
-            let response = self.0.execute(reqwest::Request::try_from(request)?).await?;
-            let status = response.status();
-            let headers = response.headers().clone();
-            // Only these statuses have a body that OAuth defines.
-            if ![200, 400, 401, 403].contains(&status.as_u16()) {
-                return Err(RequestError::Status(status));
-            }
-            let mut complete = HttpResponse::new(read_limited_body(response).await?);
-            *complete.status_mut() = status;
-            *complete.headers_mut() = headers;
-            Ok(complete)
-        })
+    /// Posts a form, and returns the response's status and body. `login` is a client ID and its secret.
+    pub(super) async fn post_form(
+        &self,
+        url: &Url,
+        form: &[(&str, &str)],
+        login: Option<(&str, &str)>,
+    ) -> Result<(StatusCode, Vec<u8>), RequestError> {
+        let body = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(form)
+            .finish();
+        let mut request = self
+            .0
+            .post(url.clone())
+            .header(ACCEPT, "application/json")
+            .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
+            .body(body);
+        if let Some((client_id, secret)) = login {
+            // OAuth encodes both parts, unlike ordinary basic authentication (RFC 6749, section 2.3.1).
+            let encode = |text: &str| String::from_iter(form_urlencoded::byte_serialize(text.as_bytes()));
+            request = request.basic_auth(encode(client_id), Some(encode(secret)));
+        }
+        let response = request.send().await?;
+        Ok((response.status(), read_limited_body(response).await?))
     }
 }
 

@@ -13,9 +13,7 @@ const MESSAGE_CHARS_MAX: usize = 400;
 /// Why a person was not signed in.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SignOnError {
-    #[error(
-        "this sign-in has expired, was already used, or was started in another browser or tab. Start again"
-    )]
+    #[error("this sign-in has expired, was already used, or was started in another browser. Start again")]
     NotStarted,
     #[error("your identity provider did not sign you in. It reported `{error}`")]
     Declined { error: String },
@@ -41,6 +39,11 @@ pub(crate) enum SignOnError {
          Ask an administrator to have it report only the groups or roles that are assigned to this application"
     )]
     TooManyGroups { subject: String },
+    #[error(
+        "you are signed in to your identity provider as `{subject}`, but that account does not belong to an \
+         organization that has access to this console. Sign in with your work account"
+    )]
+    WrongDomain { subject: String },
 }
 
 impl From<SignOnError> for Status {
@@ -48,9 +51,10 @@ impl From<SignOnError> for Status {
         let code = match error {
             SignOnError::NotStarted | SignOnError::Declined { .. } => Code::Unauthenticated,
             SignOnError::Provider | SignOnError::Keyring => Code::Unavailable,
-            SignOnError::NoRole { .. } | SignOnError::NoGroups { .. } | SignOnError::TooManyGroups { .. } => {
-                Code::PermissionDenied
-            }
+            SignOnError::NoRole { .. }
+            | SignOnError::NoGroups { .. }
+            | SignOnError::TooManyGroups { .. }
+            | SignOnError::WrongDomain { .. } => Code::PermissionDenied,
         };
         Self::new(code, error.to_string())
     }

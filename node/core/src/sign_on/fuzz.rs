@@ -2,15 +2,16 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use openidconnect::IssuerUrl;
-use openidconnect::core::{CoreIdToken, CoreJsonWebKeySet};
+use openidconnect::core::CoreJsonWebKeySet;
 use pushrail_fuzzer::Fuzzer;
 use pushrail_model::json;
 use url::Url;
 
+use crate::sign_on::claims;
+use crate::sign_on::discovery::ProviderMetadata;
+use crate::sign_on::id_token::{self, ExpectedClaims};
 use crate::sign_on::pending::PendingSignIn;
 use crate::sign_on::pending::tests::keyring;
-use crate::sign_on::{claims, provider};
 
 const ISSUER: &str = "https://id.example";
 const CLAIMS: &str = r#"{"iss":"https://id.example","aud":["console"],"azp":"console","exp":99999999999,"iat":1,
@@ -36,37 +37,39 @@ fn rejects_mutated_cookie() {
 #[test]
 fn discovery_never_yields_plaintext_endpoint() {
     let issuer = Url::parse(ISSUER).unwrap();
-    assert!(provider::parse_metadata(DISCOVERY.as_bytes(), &issuer).is_ok());
+    assert!(ProviderMetadata::parse(DISCOVERY.as_bytes(), &issuer).is_ok());
     let plain = DISCOVERY.replace("https://id.example/token", "http://localhost/token");
 
     let fuzzer = Fuzzer::new([DISCOVERY, plain.as_str()]).with_cases(300);
     fuzzer.with_memory_limit(512 * 1024, 256).run(|document| {
-        if let Ok(metadata) = provider::parse_metadata(document, &issuer) {
-            assert_eq!(metadata.issuer().url().host_str(), Some("id.example"));
-            assert!(
-                metadata
-                    .token_endpoint()
-                    .is_none_or(|url| url.url().scheme() == "https")
+        if let Ok(metadata) = ProviderMetadata::parse(document, &issuer) {
+            assert_eq!(
+                Url::parse(&metadata.issuer).unwrap().host_str(),
+                Some("id.example")
             );
+            assert_eq!(metadata.token_endpoint.scheme(), "https");
         }
     });
 }
 
 #[test]
 fn any_claims_are_bounded_and_need_signature() {
-    let issuer = IssuerUrl::new(ISSUER.to_owned()).unwrap();
-    let header = URL_SAFE_NO_PAD.encode(r#"{"alg":"none"}"#);
+    let expected = ExpectedClaims {
+        issuer: ISSUER,
+        client_id: "console",
+        nonce: "n",
+        now_seconds: 1,
+    };
+    let unsigned = URL_SAFE_NO_PAD.encode(r#"{"alg":"none"}"#);
+    let valid = URL_SAFE_NO_PAD.encode(CLAIMS);
 
-    Fuzzer::new([CLAIMS])
+    Fuzzer::new([CLAIMS, r#"{"alg":"RS256","typ":"JWT","kid":"a"}"#])
         .with_cases(300)
         .with_memory_limit(512 * 1024, 256)
         .run(|payload| {
-            if let Ok(token) = format!("{header}.{}.", URL_SAFE_NO_PAD.encode(payload)).parse::<CoreIdToken>()
-            {
-                assert!(
-                    claims::verify_id_token(&token, &issuer, "console", CoreJsonWebKeySet::default(), "n")
-                        .is_err()
-                );
+            let part = URL_SAFE_NO_PAD.encode(payload);
+            for token in [format!("{unsigned}.{part}."), format!("{part}.{valid}.")] {
+                assert!(id_token::verify(&token, &CoreJsonWebKeySet::default(), &expected).is_err());
             }
             if let Ok(parsed) = json::parse_object(payload) {
                 drop(claims::parse_identity(&parsed, "realm.roles"));

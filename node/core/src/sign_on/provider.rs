@@ -1,81 +1,61 @@
-//! The requests of OpenID Connect: discovery, the exchange of an authorization code, the signing keys and UserInfo.
+//! The authorization code flow: the redirect to the provider, the exchange of the code, the signing keys and UserInfo.
 
-use openidconnect::core::{
-    CoreAuthenticationFlow, CoreClient, CoreClientAuthMethod, CoreJsonWebKeySet, CoreProviderMetadata,
-    CoreRequestTokenError, CoreTokenResponse,
-};
-use openidconnect::{
-    AuthType, AuthorizationCode, ClientId, ClientSecret, CsrfToken, EndpointMaybeSet, EndpointNotSet,
-    EndpointSet, Nonce, OAuth2TokenResponse as _, PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, Scope,
-    TokenResponse as _,
-};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use openidconnect::core::CoreJsonWebKeySet;
 use pushrail_model::json;
+use reqwest::StatusCode;
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
 use url::Url;
 
 use crate::config::mask::MASK;
-use crate::config::sign_on::{ClientAuthentication, SignOnConfig, is_https_or_loopback};
+use crate::config::sign_on::{ClientAuthentication, SignOnConfig};
 use crate::sign_on::claims::{self, OidcIdentity};
-use crate::sign_on::client::{OidcHttpClient, RequestError};
+use crate::sign_on::client::OidcHttpClient;
+use crate::sign_on::discovery::{ProviderMetadata, is_same_issuer};
 use crate::sign_on::error::ProviderError;
+use crate::sign_on::id_token::{self, ExpectedClaims};
+use crate::sign_on::now_seconds;
 use crate::sign_on::pending::PendingSignIn;
-use crate::telemetry::error_chain;
 
-const ACTION_DISCOVER: &str = "read the provider's configuration";
 const ACTION_EXCHANGE: &str = "exchange the authorization code";
 const ACTION_FETCH_KEYS: &str = "read the provider's signing keys";
 const ACTION_USER_INFO: &str = "read the groups from the UserInfo endpoint";
 
-/// The library's client, with the endpoints that discovery can provide.
-type OidcClient = CoreClient<
-    EndpointSet,
-    EndpointNotSet,
-    EndpointNotSet,
-    EndpointNotSet,
-    EndpointMaybeSet,
-    EndpointMaybeSet,
->;
-
-/// The provider, for the duration of one step of a sign-in.
-pub(super) struct OidcProvider<'a> {
-    config: &'a SignOnConfig,
-    client: &'a OidcHttpClient,
-    metadata: Box<CoreProviderMetadata>,
+/// Returns the URL at which the provider asks the person to sign in.
+pub(super) fn authorization_url(mut endpoint: Url, config: &SignOnConfig, pending: &PendingSignIn) -> String {
+    let scopes = format!("openid {}", config.scopes.join(" "));
+    let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(&pending.verifier));
+    endpoint.query_pairs_mut().extend_pairs([
+        ("response_type", "code"),
+        ("client_id", config.client_id.as_str()),
+        ("state", pending.state.as_str()),
+        ("code_challenge", challenge.as_str()),
+        ("code_challenge_method", "S256"),
+        ("redirect_uri", config.redirect_url.as_str()),
+        ("scope", scopes.trim_end()),
+        ("nonce", pending.nonce.as_str()),
+    ]);
+    endpoint.into()
 }
 
-impl<'a> OidcProvider<'a> {
-    /// Reads the provider's discovery document.
-    pub(super) async fn discover(
-        config: &'a SignOnConfig,
-        client: &'a OidcHttpClient,
-    ) -> Result<Self, ProviderError> {
-        let mut url = config.issuer.clone();
-        let path = config.issuer.path().trim_end_matches('/');
-        url.set_path(&format!("{path}/.well-known/openid-configuration"));
-        let document = client.get(&url, None).await;
-        let document = document.map_err(|error| ProviderError::new(ACTION_DISCOVER, &error))?;
-        Ok(Self {
-            config,
-            client,
-            metadata: parse_metadata(&document, &config.issuer)?,
-        })
-    }
+/// The provider, for the duration of one callback.
+pub(super) struct OidcProvider<'a> {
+    pub(super) config: &'a SignOnConfig,
+    pub(super) client: &'a OidcHttpClient,
+    pub(super) metadata: ProviderMetadata,
+}
 
-    /// Returns the URL at which the provider asks the person to sign in.
-    pub(super) fn authorization_url(&self, pending: &PendingSignIn) -> String {
-        let state = pending.state.clone();
-        let nonce = pending.nonce.clone();
-        let verifier = PkceCodeVerifier::new(pending.verifier.clone());
-        let (url, _, _) = self
-            .build_oidc_client(None)
-            .authorize_url(
-                CoreAuthenticationFlow::AuthorizationCode,
-                move || CsrfToken::new(state),
-                move || Nonce::new(nonce),
-            )
-            .add_scopes(self.config.scopes.iter().cloned().map(Scope::new))
-            .set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&verifier))
-            .url();
-        url.into()
+impl OidcProvider<'_> {
+    /// Checks the callback's parameter `iss`, so that another provider's code is never sent to this one (RFC 9207).
+    pub(super) fn check_callback_issuer(&self, found: &str) -> Result<(), ProviderError> {
+        let issuer = &self.metadata.issuer;
+        if is_same_issuer(issuer, found) || (found.is_empty() && !self.metadata.sends_issuer_in_callback) {
+            return Ok(());
+        }
+        let reason = format!("its parameter iss must be {issuer}, got `{found}`");
+        Err(ProviderError::with_reason("verify the callback", &reason))
     }
 
     /// Exchanges an authorization code for the verified identity of the person who signed in.
@@ -86,26 +66,29 @@ impl<'a> OidcProvider<'a> {
         pending: &PendingSignIn,
     ) -> Result<OidcIdentity, ProviderError> {
         let tokens = self.exchange_code(code, secret, pending).await?;
-        let id_token = tokens.id_token();
-        let id_token = id_token
-            .ok_or_else(|| ProviderError::with_reason(ACTION_EXCHANGE, "the response has no ID token"))?;
+        let id_token = read_token(&tokens, "id_token")?;
         // Order: read the keys after the token, so that they include a key that the provider has just begun to use.
-        let keys = self.client.get(self.metadata.jwks_uri().url(), None).await;
+        let keys = self.client.get(&self.metadata.jwks_uri, None).await;
         let keys = keys.map_err(|error| ProviderError::new(ACTION_FETCH_KEYS, &error))?;
         let keys: CoreJsonWebKeySet =
             serde_json::from_slice(&keys).map_err(|error| ProviderError::new(ACTION_FETCH_KEYS, &error))?;
-        let issuer = self.metadata.issuer();
-        let verified =
-            claims::verify_id_token(id_token, issuer, &self.config.client_id, keys, &pending.nonce)?;
+        let expected = ExpectedClaims {
+            issuer: &self.metadata.issuer,
+            client_id: &self.config.client_id,
+            nonce: &pending.nonce,
+            now_seconds: now_seconds(),
+        };
+        let verified = id_token::verify(id_token, &keys, &expected)
+            .map_err(|reason| ProviderError::with_reason("verify the ID token", &reason))?;
         let mut identity = claims::parse_identity(&verified, &self.config.groups_claim)?;
 
         // Some providers, such as Okta, leave the groups out of an ID token that comes with an access token.
         if identity.groups.is_none()
             && !identity.has_too_many_groups
-            && let Some(endpoint) = self.metadata.userinfo_endpoint()
+            && let Some(endpoint) = &self.metadata.userinfo_endpoint
         {
-            let access_token = tokens.access_token().secret().as_str();
-            let body = self.client.get(endpoint.url(), Some(access_token)).await;
+            let access_token = read_token(&tokens, "access_token")?;
+            let body = self.client.get(endpoint, Some(access_token)).await;
             let body = body.map_err(|error| ProviderError::new(ACTION_USER_INFO, &error))?;
             let user_info =
                 json::parse_object(body).map_err(|error| ProviderError::new(ACTION_USER_INFO, &error))?;
@@ -124,88 +107,52 @@ impl<'a> OidcProvider<'a> {
         Ok(identity)
     }
 
+    /// Returns the token endpoint's response. An error never quotes a successful response, which contains tokens.
     async fn exchange_code(
         &self,
         code: &str,
         secret: &str,
         pending: &PendingSignIn,
-    ) -> Result<CoreTokenResponse, ProviderError> {
-        let protocol = self.build_oidc_client(Some(ClientSecret::new(secret.to_owned())));
-        let request = protocol
-            .exchange_code(AuthorizationCode::new(code.to_owned()))
-            .map_err(|error| ProviderError::new(ACTION_EXCHANGE, &error))?
-            .set_pkce_verifier(PkceCodeVerifier::new(pending.verifier.clone()));
-        request.request_async(self.client).await.map_err(|error| {
-            // A provider may quote the request in its error. The secret is masked first, because the visitor chooses
-            // the code, and could choose a part of the secret.
-            let reason = [secret, pending.verifier.as_str(), code]
-                .into_iter()
-                .fold(describe_token_error(&error), |reason, hidden| {
-                    reason.replacen(hidden, MASK, 8)
-                });
-            ProviderError::with_reason(ACTION_EXCHANGE, &reason)
-        })
-    }
-
-    fn build_oidc_client(&self, secret: Option<ClientSecret>) -> Box<OidcClient> {
-        let offered = self.metadata.token_endpoint_auth_methods_supported();
-        let offers = |method: CoreClientAuthMethod| offered.is_some_and(|offered| offered.contains(&method));
-        let has_only_post = offers(CoreClientAuthMethod::ClientSecretPost)
-            && !offers(CoreClientAuthMethod::ClientSecretBasic);
-        let authentication = match self.config.client_authentication {
-            ClientAuthentication::Post => AuthType::RequestBody,
-            ClientAuthentication::Auto if has_only_post => AuthType::RequestBody,
-            ClientAuthentication::Auto | ClientAuthentication::Basic => AuthType::BasicAuth,
+    ) -> Result<Value, ProviderError> {
+        let client_id = self.config.client_id.as_str();
+        let mut form = vec![
+            ("grant_type", "authorization_code"),
+            ("code", code),
+            ("code_verifier", pending.verifier.as_str()),
+            ("redirect_uri", self.config.redirect_url.as_str()),
+        ];
+        let login = match self.config.client_authentication {
+            ClientAuthentication::Post => None,
+            ClientAuthentication::Auto if self.metadata.needs_secret_in_body => None,
+            ClientAuthentication::Auto | ClientAuthentication::Basic => Some((client_id, secret)),
         };
-        let client_id = ClientId::new(self.config.client_id.clone());
-        let protocol = CoreClient::from_provider_metadata((*self.metadata).clone(), client_id, secret)
-            .set_redirect_uri(RedirectUrl::from_url(self.config.redirect_url.clone()))
-            .set_auth_type(authentication);
-        Box::new(protocol)
+        if login.is_none() {
+            form.extend([("client_id", client_id), ("client_secret", secret)]);
+        }
+        let response = self
+            .client
+            .post_form(&self.metadata.token_endpoint, &form, login)
+            .await;
+        let (status, body) = response.map_err(|error| ProviderError::new(ACTION_EXCHANGE, &error))?;
+        let body = json::parse(body).unwrap_or_default();
+        let reason = match body["error"].as_str() {
+            _ if status == StatusCode::OK && body["id_token"].is_string() => return Ok(body),
+            Some(error) => format!(
+                "{error}: {}",
+                body["error_description"].as_str().unwrap_or("no description")
+            ),
+            None => format!("the response has the status {status}, and has no ID token in JSON"),
+        };
+        // A provider may quote the request in its error. The secret is masked first, because the visitor chooses the
+        // code, and could choose a part of the secret.
+        let reason = [secret, pending.verifier.as_str(), code]
+            .into_iter()
+            .fold(reason, |reason, hidden| reason.replacen(hidden, MASK, 8));
+        Err(ProviderError::with_reason(ACTION_EXCHANGE, &reason))
     }
 }
 
-/// Parses a discovery document, and checks that it belongs to `issuer` and has only protected endpoints.
-pub(super) fn parse_metadata(
-    document: &[u8],
-    issuer: &Url,
-) -> Result<Box<CoreProviderMetadata>, ProviderError> {
-    let metadata: Box<CoreProviderMetadata> =
-        serde_json::from_slice(document).map_err(|error| ProviderError::new(ACTION_DISCOVER, &error))?;
-    // Providers differ in whether their issuer ends with a slash, and both forms lead to the same document. ID tokens
-    // must still match the document's form exactly.
-    let declared_issuer = metadata.issuer().url();
-    if declared_issuer.as_str().trim_end_matches('/') != issuer.as_str().trim_end_matches('/') {
-        let reason = format!("sign_on.issuer is {issuer}, but the provider's issuer is {declared_issuer}");
-        return Err(ProviderError::with_reason(ACTION_DISCOVER, &reason));
-    }
-    let endpoints = [
-        Some(metadata.authorization_endpoint().url()),
-        Some(metadata.jwks_uri().url()),
-        metadata.token_endpoint().map(|endpoint| endpoint.url()),
-        metadata.userinfo_endpoint().map(|endpoint| endpoint.url()),
-    ];
-    let is_allowed =
-        |url: &Url| url.scheme() == "https" || (issuer.scheme() == "http" && is_https_or_loopback(url));
-    if let Some(url) = endpoints.into_iter().flatten().find(|url| !is_allowed(url)) {
-        let reason = format!("an endpoint does not use HTTPS: {url}");
-        return Err(ProviderError::with_reason(ACTION_DISCOVER, &reason));
-    }
-    Ok(metadata)
-}
-
-/// Describes a failed exchange without quoting a successful response, which contains tokens.
-fn describe_token_error(error: &CoreRequestTokenError<RequestError>) -> String {
-    let CoreRequestTokenError::Parse(cause, _) = error else {
-        return error_chain(error);
-    };
-    if cause.to_string().contains("updated_at") {
-        // Auth0 sends this claim of the scope `profile` as a string.
-        "the ID token's claim updated_at is not a number; remove profile from sign_on.scopes".to_owned()
-    } else {
-        format!(
-            "the response or its ID token is malformed (at `{}`)",
-            cause.path()
-        )
-    }
+fn read_token<'a>(response: &'a Value, name: &str) -> Result<&'a str, ProviderError> {
+    let missing = || ProviderError::with_reason(ACTION_EXCHANGE, &format!("the response has no {name}"));
+    response[name].as_str().ok_or_else(missing)
 }

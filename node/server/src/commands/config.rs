@@ -93,6 +93,9 @@ pub(super) fn run(verb: ConfigCommand) -> Result<(), CliError> {
                 .sign_on
                 .as_ref()
                 .map_or(Ok(()), sign_on::check_configured_files);
+            if let Some(warning) = config.sign_on.as_ref().and_then(|sign_on| sign_on.warning()) {
+                drop(writeln!(io::stderr().lock(), "warning: {warning}"));
+            }
             let mailer = config.email.as_ref().map(Mailer::new).transpose();
             let directory = check_data_dir(&config.data_dir);
             let problems: Vec<String> = [
