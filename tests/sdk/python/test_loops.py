@@ -34,22 +34,24 @@ def test_the_time_in_the_queue_counts_for_the_call_but_not_for_the_attempt() -> 
 
     asyncio.run(run())
 
-    assert (hosts.count("hangs"), hosts.count("works")) == (20, 2000)
+    assert (hosts.count("hangs"), hosts.count("works")) == (15, 2000)
 
 
-def test_long_polls_and_cancelled_calls_do_not_block_the_queue() -> None:
+def test_long_polls_cancelled_calls_and_a_slow_tenant_do_not_block_the_queue() -> None:
     async def respond(request: httpx.Request) -> httpx.Response:
         if "slow" in request.url.path:
             await asyncio.Event().wait()
         return httpx.Response(200, json={"receipt": RECEIPT})
 
     async def run() -> None:
-        client = AsyncPushrail("a", http_client=httpx.AsyncClient(transport=httpx.MockTransport(respond)))
+        http = httpx.AsyncClient(transport=httpx.MockTransport(respond))
+        client = AsyncPushrail("a", attempt_timeout=60, http_client=http)
         polls = asyncio.gather(*(anext(client.events.list(tenant="slow", wait="30s").pages()) for _ in range(50)))
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(asyncio.gather(*(client.publish("slow", **EVENT) for _ in range(50))), 0.01)
-        await client.publish("acme", **EVENT)
-        assert not polls.done()
+        burst = asyncio.gather(*(client.publish("slow", **EVENT) for _ in range(300)))
+        await asyncio.create_task(client.publish("acme", **EVENT))
+        assert not polls.done() and not burst.done()
 
     asyncio.run(run())
 

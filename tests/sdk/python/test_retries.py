@@ -181,12 +181,32 @@ def test_threads_queue_for_a_connection_within_their_time_limit() -> None:
     client = Pushrail("a", http_client=httpx.Client(transport=httpx.MockTransport(respond)))
     with ThreadPoolExecutor(20) as threads:
         for _ in range(2):
-            receipts = threads.map(lambda _: client.publish("acme", **EVENT), range(20))
+            receipts = threads.map(lambda number: client.publish(number % 2, **EVENT), range(20))
             gate.wait()
             error = failure(lambda: client.publish("acme", timeout=0.05, **EVENT))
             gate.wait()
 
             assert "before the request was sent" in error.message and len(list(receipts)) == 20
+
+
+def test_the_threads_of_a_slow_tenant_leave_room_for_others() -> None:
+    gate = threading.Barrier(16, timeout=PATIENCE_SECONDS)
+
+    def respond(request: httpx.Request) -> httpx.Response:
+        if "slow" in request.url.path:
+            gate.wait()
+            gate.wait()
+        return httpx.Response(200, json={"receipt": RECEIPT})
+
+    client = Pushrail("a", http_client=httpx.Client(transport=httpx.MockTransport(respond)))
+    with ThreadPoolExecutor(15) as threads:
+        threads.map(lambda _: client.publish("slow", **EVENT), range(15))
+        gate.wait()
+        [result] = client.publish_batch("slow", [EVENT], timeout=0.05)
+        client.publish("acme", **EVENT)
+        gate.wait()
+
+    assert "before the request was sent" in str(result.error)
 
 
 def test_a_long_poll_gets_more_time() -> None:

@@ -12,7 +12,7 @@ import httpx
 import pydantic
 import pydantic.v1
 import pytest
-from pushrail import Pushrail
+from pushrail import Pushrail, PushrailError
 from test_retries import RECEIPT, Nodes, failure
 
 ID = UUID(int=17)
@@ -32,6 +32,14 @@ class Order(pydantic.BaseModel):
 
 class OldOrder(pydantic.v1.BaseModel):
     total: Decimal = PRICE
+
+
+class Box(pydantic.BaseModel, frozen=True):
+    it: Any
+
+
+class Tagged(pydantic.BaseModel):
+    tags: set[str]
 
 
 @dataclass(slots=True)
@@ -56,6 +64,12 @@ def payload(data: object, encoder: Any = None) -> str:
         ([{16, 9, 1}, {"a", None}], '[[1,9,16],["a",null]]'),
         (Note([Order()]), f'{{"text":[{Order().model_dump_json()}]}}'),
         (OldOrder(), '{"total":"99999999999999.990"}'),
+        ([Decimal("1E-8"), Decimal("1E+2"), Decimal("1E+999999")], '["0.00000001","100","1E+999999"]'),
+        (Tagged(tags=set("hgfedcba")), '{"tags":["a","b","c","d","e","f","g","h"]}'),
+        (Box(it={ID: [{16, 9, 1}, [2, 1], None]}), f'{{"it":{{"{ID}":[[1,9,16],[2,1],null]}}}}'),
+        (Box(it={Decimal("1E-7"): {Decimal("1E-8"), ""}}), '{"it":{"0.0000001":["","0.00000001"]}}'),
+        (Box(it={Box(it=frozenset({16, 9, 1})), Box(it=2)}), '{"it":[{"it":2},{"it":[1,9,16]}]}'),
+        (Box(it=iter([2, 1])), '{"it":[2,1]}'),
     ],
 )
 def test_data_is_converted_without_loss(data: object, expected: str) -> None:
@@ -79,6 +93,13 @@ def test_a_value_that_would_lose_data_is_rejected() -> None:
     assert failure(lambda: payload({ID: 1, str(ID): 2})).field == "data"
     assert failure(lambda: payload(cycle)).field == "data"
     assert failure(lambda: Nodes().client.publish("acme", type="a", payload=note)).field == "payload"
+
+
+@pytest.mark.parametrize("number", [float("nan"), float("-inf"), Decimal("NaN")])
+def test_a_model_cannot_hide_a_number_that_is_not_finite(number: object) -> None:
+    for value in (number, {"a": [number]}, {1: number}, {number, 1}, Note(number), {Box(it=number)}):
+        with pytest.raises(PushrailError, match="not a finite number"):
+            payload(Box(it=value))
 
 
 def test_an_unset_destination_warns_that_it_widens_a_replay() -> None:

@@ -84,8 +84,9 @@ class _Entry:
 def publish(session: Session, tenant: Id, event: NewEvent, timeout: Seconds | None) -> Steps[Receipt]:
     path = f"/v1/tenants/{segment('tenant', tenant)}/events:publish"
     key, encoded = _encode(session, tenant, event)
+    request = Request("POST", path, b'{"event":%b}' % encoded, key, tenant=to_id(tenant))
     try:
-        response = yield from Call(session, timeout).send(Request("POST", path, b'{"event":%b}' % encoded, key))
+        response = yield from Call(session, timeout).send(request)
     except PushrailError as error:
         error.violations = _event_fields(error.violations)
         raise
@@ -108,7 +109,7 @@ def publish_batch(
     why = "ran out of time"
     for pending in _chunks(entries):
         call = Call(session, timeout)
-        while pending := (yield from _send(call, pending)):
+        while pending := (yield from _send(call, str(to_id(tenant)), pending)):
             errors = [entry.result.error for entry in pending if entry.result.error]
             if not (yield from call.back_off(max(_TRANSIENT_REASONS[error.reason] for error in errors))):
                 break
@@ -122,11 +123,11 @@ def publish_batch(
     return [entry.result for entry in entries]
 
 
-def _send(call: Call, entries: list[_Entry]) -> Steps[list[_Entry]]:
+def _send(call: Call, tenant: str, entries: list[_Entry]) -> Steps[list[_Entry]]:
     """Sends one request's events, records their results, and returns the events that are worth a retry."""
     body = b'{"events":[%b]}' % b",".join(entry.json for entry in entries)
     try:
-        results = (yield from call.send(Request("POST", "/v1/events:publish", body))).get("results", [])
+        results = (yield from call.send(Request("POST", "/v1/events:publish", body, tenant=tenant))).get("results", [])
         if len(results) != len(entries):
             raise _unexpected()
     except PushrailError as error:

@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator
 import httpx
 
 from ._fork import PerProcess, has_connections, pools
-from ._pool import Clients
+from ._pool import Clients, SharedSlots
 
 _owners: "weakref.WeakKeyDictionary[object, weakref.ref[LoopState]]" = weakref.WeakKeyDictionary()
 
@@ -23,7 +23,7 @@ class LoopState:
     def __init__(self) -> None:
         self.clients: weakref.WeakKeyDictionary[object, Clients[httpx.AsyncClient]] = weakref.WeakKeyDictionary()
         """The HTTP clients of each of the SDK's transports."""
-        self._slots: weakref.WeakKeyDictionary[object, asyncio.Semaphore] = weakref.WeakKeyDictionary()
+        self._slots: weakref.WeakKeyDictionary[object, SharedSlots[asyncio.Semaphore]] = weakref.WeakKeyDictionary()
         self._pools: weakref.WeakSet[httpx.AsyncHTTPTransport] = weakref.WeakSet()
         self._closer: AsyncIterator[None] | None = None
 
@@ -50,9 +50,9 @@ class LoopState:
             _owners[pool] = weakref.ref(self)
             self._pools.add(pool)
 
-    def slots(self, clients: Clients[httpx.AsyncClient]) -> asyncio.Semaphore:
-        """Returns the semaphore that limits the requests. Transports that share an HTTP client also share it."""
-        return self._slots.setdefault(clients.first, asyncio.Semaphore(clients.requests_max))
+    def slots(self, clients: Clients[httpx.AsyncClient]) -> SharedSlots[asyncio.Semaphore]:
+        """Returns the semaphores that limit the requests. Transports that share an HTTP client also share them."""
+        return self._slots.setdefault(clients.first, SharedSlots(asyncio.Semaphore, clients.requests_max))
 
     async def _close_at_shutdown(self) -> AsyncIterator[None]:
         """Closes the connections when the loop finalizes its generators, which is asyncio's only shutdown hook."""

@@ -28,6 +28,8 @@ class Request:
     """Whether the request can be repeated when its effect is unknown."""
     wait: float = 0
     """How long the node may hold a long poll, in seconds."""
+    tenant: str = ""
+    """The tenant whose share of the connections the request uses."""
 
 
 @dataclass(frozen=True)
@@ -47,6 +49,7 @@ class Operation:
         # Some methods cover all tenants if the request has no tenant. An unset variable must not have that effect.
         if "tenant" in fields:
             segment("tenant", fields["tenant"])
+        tenant = to_id(fields.get("tenant", ""))
         usable = (path for path in self.paths if fields.keys() >= set(_PLACEHOLDER.findall(path)))
         path = _PLACEHOLDER.sub(lambda it: segment(it[1], fields.pop(it[1], None)), next(usable, self.paths[-1]))
         if path.endswith(":replay") and "destination" in fields and fields["destination"] in (None, ""):
@@ -71,7 +74,7 @@ class Operation:
         query = urlencode(list(_query(fields)), quote_via=quote)
         is_repeatable = self.method == "GET" or self.has_request_id or self.has_document
         target = f"{path}?{query}" if query else path
-        return Request(self.method, target, body, key, is_repeatable, _seconds(fields.get("wait") or ""))
+        return Request(self.method, target, body, key, is_repeatable, _seconds(fields.get("wait") or ""), tenant)
 
 
 def segment(field: str, value: object) -> str:

@@ -6,6 +6,7 @@ the application brings no client, each concurrent request also gets a client of 
 
 import threading
 import time
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Generic, TypeVar
@@ -47,6 +48,22 @@ class Clients(Generic[T]):
         """Stops creating clients, and returns those to close."""
         self._create = None
         return [claim(http) for http in self._all]
+
+
+class SharedSlots(Generic[T]):
+    """Limits all requests, and each tenant's to three quarters of them, so that a slow tenant leaves room."""
+
+    def __init__(self, create: Callable[[int], T], count: int) -> None:
+        self._create = create
+        self._share = max(count * 3 // 4, 1)
+        self._all = create(count)
+        self._tenants: weakref.WeakValueDictionary[str, T] = weakref.WeakValueDictionary()
+        self._lock = threading.Lock()
+
+    def for_tenant(self, tenant: str) -> tuple[T, T]:
+        """Returns the semaphores to acquire, in order. A tenant's own exists only while a call refers to it."""
+        with self._lock:
+            return self._tenants.setdefault(tenant, self._create(self._share)), self._all
 
 
 class ThreadSlots:

@@ -35,6 +35,7 @@ class Queue:
     """A wait of at most `timeout` seconds until a connection is free for the next attempt."""
 
     timeout: float
+    tenant: str
 
 
 @dataclass(frozen=True)
@@ -176,7 +177,8 @@ class Call:
     def _queue(self, request: Request) -> Steps[float]:
         """Waits for a free connection, and returns the call's remaining time."""
         # Long polls bypass the queue, because a few of them would block it.
-        if not request.wait and isinstance((yield Queue(self._deadline - time.monotonic())), TimeoutError):
+        queue = Queue(self._deadline - time.monotonic(), request.tenant)
+        if not request.wait and isinstance((yield queue), TimeoutError):
             return 0
         return self._deadline - time.monotonic()
 

@@ -13,7 +13,7 @@ import httpx
 from ._fork import PerProcess
 from ._loops import LoopState
 from ._operation import Operation
-from ._pool import Clients, ThreadSlots
+from ._pool import Clients, SharedSlots, ThreadSlots
 from ._retries import Attempt, Call, Outcome, Queue, Response, Session, Steps
 from ._values import Seconds
 
@@ -29,7 +29,7 @@ class Transport:
         create, self._owns_http = (_default_factory(httpx.Client), True) if http is None else _factory(http)
         first = PerProcess(create)
         self._clients = clients = PerProcess(lambda: Clients(first.get(), create if http is None else None))
-        self._slots = PerProcess(lambda: ThreadSlots(clients.get().requests_max))
+        self._slots = PerProcess(lambda: SharedSlots(ThreadSlots, clients.get().requests_max))
 
     def call(self, operation: Operation, arguments: Mapping[str, object], timeout: Seconds | None) -> object:
         return self.run(Call(self.session, timeout).send(operation.request(arguments, self.session.token)))
@@ -45,8 +45,10 @@ class Transport:
                     return result
                 outcome = None
                 if isinstance(step, Queue):
+                    deadline = time.monotonic() + step.timeout
                     try:
-                        held.enter_context(self._slots.get().hold(step.timeout))
+                        for slots in self._slots.get().for_tenant(step.tenant):
+                            held.enter_context(slots.hold(deadline - time.monotonic()))
                     except TimeoutError as error:
                         outcome = error
                 elif isinstance(step, Attempt):
@@ -109,7 +111,8 @@ class AsyncTransport:
                 if isinstance(step, Queue):
                     try:
                         async with asyncio.timeout(step.timeout):
-                            await held.enter_async_context(loop.slots(clients))
+                            for slots in loop.slots(clients).for_tenant(step.tenant):
+                                await held.enter_async_context(slots)
                     except TimeoutError as error:
                         outcome = error
                 elif isinstance(step, Attempt):

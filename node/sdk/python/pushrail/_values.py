@@ -5,7 +5,9 @@ Invariant: a value that `json.dumps` accepts keeps its bytes. A node compares th
 
 import dataclasses
 import json
-from collections.abc import Callable, Mapping, Set
+import math
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Set
 from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
@@ -18,6 +20,9 @@ from ._errors import invalid
 Id: TypeAlias = str | int | UUID
 Seconds: TypeAlias = float | timedelta
 Encoder: TypeAlias = Callable[[Any], object]
+
+# Beyond this exponent, a `Decimal` keeps its scientific notation. `1E+999999999` would otherwise take a gigabyte.
+_PLAIN_EXPONENT_MAX = 100
 
 
 def payload_json(data: object, encoder: Encoder | None) -> bytes:
@@ -85,12 +90,16 @@ def _simplify(value: object, convert: Encoder) -> Any:
         return members
     converted = convert(value)
     if isinstance(converted, Set):
-        # The order of a set differs between processes, which would turn a repeated event into a conflict.
-        items = [_simplify(item, convert) for item in converted]
-        with suppress(TypeError):
-            return sorted(items)
-        return sorted(items, key=_dump)
+        return _sort([_simplify(item, convert) for item in converted])
     return _simplify(converted, convert)
+
+
+def _sort(items: list[Any]) -> list[Any]:
+    """Sorts a set's items. Their order differs between processes, which would turn a repeated event into a conflict."""
+    items = sorted(items, key=_dump)
+    with suppress(TypeError):
+        return sorted(items)
+    return items
 
 
 def _convert(value: Any) -> object:
@@ -103,10 +112,12 @@ def _convert(value: Any) -> object:
         return f"{'-' if value.days < 0 else ''}{_decimal_seconds(abs(value))}s"
     if isinstance(value, Decimal) and not value.is_finite():
         raise ValueError(f"{value!r} is not a finite number")
+    if isinstance(value, Decimal) and abs(value.adjusted()) <= _PLAIN_EXPONENT_MAX:
+        return format(value, "f")
     if isinstance(value, Decimal | UUID):
         return str(value)
     if hasattr(type(value), "model_dump"):
-        return value.model_dump(mode="json")
+        return _correct_dump(value.model_dump(mode="json"), value)
     if hasattr(type(value), "__fields__") and hasattr(value, "dict"):
         # This is a model of Pydantic 1, whose own `json()` would round a `Decimal` to a float.
         members = value.dict()
@@ -118,6 +129,48 @@ def _convert(value: Any) -> object:
     if isinstance(value, Set):
         return value
     raise TypeError(f"the type {type(value).__name__} is not supported")
+
+
+def _correct_dump(dumped: Any, source: Any) -> Any:
+    """Applies the rules for numbers and sets to Pydantic's JSON form of `source`, which no longer shows their types."""
+    if hasattr(type(source), "model_dump"):
+        try:
+            source = source.model_dump()
+        except TypeError:
+            # Pydantic cannot dump a set of models, because their dictionaries are not hashable.
+            source = source.root if source.__pydantic_root_model__ else _attributes(source, dumped)
+    elif dataclasses.is_dataclass(type(source)):
+        source = _attributes(source, dumped)
+    if isinstance(source, float) and not math.isfinite(source) and dumped is None:
+        raise ValueError(f"{source!r} is not a finite number")
+    if isinstance(source, Decimal) and dumped == str(source):
+        return _convert(source)
+    if isinstance(source, Set) and isinstance(dumped, list):
+        return _sort(list(_correct_set(dumped, source)))
+    if isinstance(source, list | tuple | deque) and isinstance(dumped, list) and len(source) == len(dumped):
+        return list(map(_correct_dump, dumped, source))
+    if isinstance(source, Mapping) and isinstance(dumped, dict):
+        # Keys other than strings were converted, so they are matched by their position.
+        keys = source if len(source) == len(dumped) else dumped
+        return {
+            _correct_dump(name, key): _correct_dump(item, source.get(name if name in source else key))
+            for (name, item), key in zip(dumped.items(), keys, strict=True)
+        }
+    return dumped
+
+
+def _correct_set(dumped: list[Any], source: Set[Any]) -> Iterator[Any]:
+    """Corrects a set's items. A copy of a set can have another order, so they are matched by their JSON form."""
+    from pydantic_core import to_json as dump
+
+    originals = {dump(item, inf_nan_mode="null", serialize_unknown=True): item for item in source}
+    return (_correct_dump(item, originals.get(dump(item))) for item in dumped)
+
+
+def _attributes(source: object, dumped: object) -> dict[str, object]:
+    fields = getattr(type(source), "model_fields", {})
+    names = {field.serialization_alias: name for name, field in fields.items()}
+    return {key: getattr(source, names.get(key) or key, None) for key in dumped} if isinstance(dumped, dict) else {}
 
 
 def _decimal_seconds(length: timedelta) -> str:
