@@ -1,6 +1,7 @@
-//! A real PostgreSQL server, queried with its own client.
+//! A real PostgreSQL server, queried with its own client, and a PgBouncer in front of it.
 
 use std::fs;
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -156,6 +157,53 @@ impl PostgresServer {
         } else {
             Err(printed)
         }
+    }
+}
+
+/// A PgBouncer in transaction mode, which is killed when it is dropped.
+pub struct PgBouncer {
+    port: ReservedPort,
+    _process: Process,
+}
+
+impl PgBouncer {
+    /// Starts a pooler whose clients share `connections` connections of the user `pushrail`.
+    pub async fn start(server: &PostgresServer, connections: u32) -> Self {
+        let port = ReservedPort::reserve();
+        let address = port.address();
+        let file = server
+            .directory
+            .path()
+            .join(format!("pgbouncer-{}.ini", address.port()));
+        let settings = format!(
+            "[databases]\nshop = host=127.0.0.1 port={} user=pushrail password='correct horse'\n\
+             [pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {}\nunix_socket_dir =\nauth_type = any\n\
+             pool_mode = transaction\ndefault_pool_size = {connections}\n",
+            server.port.address().port(),
+            address.port()
+        );
+        fs::write(&file, settings).expect("write the configuration");
+        let mut command = command_as_postgres_user(Path::new("/usr/sbin/pgbouncer"));
+        command.arg(&file);
+        let args = Vec::from_iter(command.get_args().map(|arg| arg.to_string_lossy().into_owned()));
+        let log = file.with_extension("log");
+        let process = Process::spawn(Path::new(command.get_program()), &args, OnHarnessExit::Kill, &log);
+        let process = process.expect("start pgbouncer; `tests/run` installs it");
+        eventually("PgBouncer listens", Duration::from_secs(30), || async {
+            TcpStream::connect(address)
+                .map(drop)
+                .map_err(|error| error.to_string())
+        })
+        .await;
+        Self {
+            port,
+            _process: process,
+        }
+    }
+
+    /// The URL at which clients connect.
+    pub fn url(&self) -> String {
+        format!("postgres://pushrail@{}/shop", self.port.address())
     }
 }
 

@@ -30,15 +30,21 @@ pub fn create_outbox(server: &PostgresServer) {
 impl RelayProcess {
     /// Starts a relay that verifies the database's certificate and knows all nodes. `api_key` may be empty.
     pub fn start(server: &PostgresServer, cluster: &mut Cluster, api_key: &str) -> Self {
-        let directory = cluster.directory();
-        let port = ReservedPort::reserve();
-        let name = format!("relay-{}", port.address().port());
-        let certificate = directory.join(format!("{name}.pem"));
-        std::fs::write(&certificate, server.certificate()).unwrap();
+        let certificate = cluster.directory().join("database.pem");
+        // Another relay may be reading the file.
+        if !certificate.exists() {
+            std::fs::write(&certificate, server.certificate()).unwrap();
+        }
         let options = format!("?sslmode=verify-ca&sslrootcert={}", certificate.display());
         let url = server
             .url(&options)
             .replace("://", "://pushrail:correct%20horse@");
+        Self::start_with_url(url, cluster, api_key, &[])
+    }
+
+    /// Starts a relay for the database at `url`, with additional flags.
+    pub fn start_with_url(url: String, cluster: &mut Cluster, api_key: &str, flags: &[&str]) -> Self {
+        let port = ReservedPort::reserve();
         let mut nodes = Vec::new();
         for id in cluster.ids() {
             nodes.push(cluster.node(id).client_address().to_string());
@@ -49,8 +55,11 @@ impl RelayProcess {
             ("PUSHRAIL_API_KEY".to_owned(), api_key.to_owned()),
         ];
         let address = port.address().to_string();
-        let args = ["relay", "postgres", "--http-listen", address.as_str()].map(str::to_owned);
-        let log = directory.join(format!("{name}.log"));
+        let args = ["relay", "postgres", "--http-listen", address.as_str()];
+        let args = Vec::from_iter(args.iter().chain(flags).map(|arg| (*arg).to_owned()));
+        let log = cluster
+            .directory()
+            .join(format!("relay-{}.log", port.address().port()));
         let process =
             Process::spawn_with_env(&environment, &pushrail_binary(), &args, OnHarnessExit::Kill, &log)
                 .unwrap();

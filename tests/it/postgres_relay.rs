@@ -5,10 +5,12 @@ use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
+use harness::api_client::WebhookSpec;
 use harness::cluster::{Cluster, ClusterOptions};
 use harness::eventually::eventually;
-use harness::postgres::PostgresServer;
+use harness::postgres::{PgBouncer, PostgresServer};
 use harness::process::Signal;
+use harness::receiver::WebhookReceiver;
 use harness::relay::{RelayProcess, create_outbox};
 use tokio::time::MissedTickBehavior;
 use tokio_postgres::{Client, Error, NoTls};
@@ -33,6 +35,10 @@ async fn relays_each_row_once_despite_crashes() {
     cluster.api(1).create_tenant("acme").await.unwrap();
     let first = RelayProcess::start(&server, &mut cluster, "");
     first.wait_for_health(200, "active").await;
+    let holders =
+        "SELECT count(*) FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE locktype = 'advisory'";
+    // On a direct connection, the relay keeps its lock without a transaction, so that it receives notifications.
+    wait_for_query_result(&server, &format!("{holders} AND state = 'idle'"), "1").await;
     let second = RelayProcess::start(&server, &mut cluster, "");
     second.wait_for_health(200, "standby").await;
     let url = server.url("?user=postgres");
@@ -121,9 +127,9 @@ async fn rejected_rows_and_held_tenants_block_no_others() {
          {INSERT} SELECT 'slow', 'order.paid', '1', NULL, NULL FROM generate_series(1, 20000); \
          {INSERT} SELECT 'busy', 'order.paid', '1', 'hot', NULL FROM generate_series(1, 20000); \
          {INSERT} VALUES ('acme', 'not a type', '1', 'k', NULL), \
-         ('acme', 'order.paid', '1', 'k', '{{\"order\": 17}}'), \
+         ('acme', 'order.paid', '1', 'k', '{{\"order\": [17]}}'), \
          ('acme', 'order.paid', repeat('1', 3000000), 'k', NULL), \
-         ('acme', 'order.paid', '{{\"b\": 1.50,  \"a\": \"ä\"}}', 'k', '{{\"order\": \"17\"}}')"
+         ('acme', 'order.paid', '{{\"b\": 1.50,  \"a\": \"ä\"}}', 'k', '{{\"order\": 17}}')"
     ));
     let id = server.query("SELECT id FROM pushrail_outbox ORDER BY sequence DESC LIMIT 1");
 
@@ -140,7 +146,10 @@ async fn rejected_rows_and_held_tenants_block_no_others() {
     let errors: Vec<&str> = errors.lines().collect();
     assert_eq!(errors.len(), 3, "{errors:?}");
     assert_contains(errors[0], "event_type");
-    assert_contains(errors[1], "`order` must be a string");
+    assert_contains(
+        errors[1],
+        "attributes.order must be a string, a number or a boolean",
+    );
     assert_contains(errors[2], "at most 2097152 bytes");
     let event =
         terminal.run_ok("pushrail events list --attribute order=17 --consistency linearizable -o name");
@@ -200,6 +209,10 @@ async fn relay_reports_row_level_security() {
     let relay = RelayProcess::start(&server, &mut cluster, "");
 
     relay.wait_for_health(503, "cannot use the outbox table").await;
+    let pooler = PgBouncer::start(&server, 1).await;
+    let pooled = RelayProcess::start_with_url(pooler.url(), &mut cluster, "", &[]);
+    pooled.wait_for_health(503, "cannot use the outbox table").await;
+    drop(pooled);
     server.query("ALTER ROLE pushrail BYPASSRLS");
     relay.wait_for_metric("published_total", |rows| rows == 1.0).await;
 }
@@ -233,6 +246,136 @@ async fn unauthorized_tenant_does_not_delay_others() {
         "other|t",
     )
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn relay_leaves_no_state_in_pooled_connection() {
+    let server = PostgresServer::start().await;
+    create_outbox(&server);
+    let insert = format!("{INSERT} VALUES ('acme', 'order.paid', '1', NULL, NULL)");
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    cluster.api(1).create_tenant("acme").await.unwrap();
+    // The pool has one connection, so the application gets the one that the relay uses.
+    let pooler = PgBouncer::start(&server, 1).await;
+    let application = connect(&pooler.url()).await.unwrap();
+    let before = session_state(&application).await;
+    // Version 0.2.0 holds this lock for its whole session.
+    let released = connect(&server.url("?user=postgres")).await.unwrap();
+    let lock = "SELECT pg_advisory_lock(1886745448, 'pushrail_outbox'::regclass::oid::int)";
+    released
+        .batch_execute(&format!("{lock}; {insert}"))
+        .await
+        .unwrap();
+
+    let first = RelayProcess::start_with_url(pooler.url(), &mut cluster, "", &[]);
+
+    first.wait_for_health(200, "standby").await;
+    assert_eq!(session_state(&application).await, before);
+    assert_eq!(server.query("SELECT count(*) FROM pushrail_outbox"), "1");
+    drop(released);
+    first.wait_for_metric("published_total", |rows| rows == 1.0).await;
+    assert_eq!(session_state(&application).await, before);
+
+    let other_pooler = PgBouncer::start(&server, 1).await;
+    let second = RelayProcess::start_with_url(other_pooler.url(), &mut cluster, "", &[]);
+    // On a busy host, the second relay may take over, so either of them can be the standby.
+    tokio::select! {
+        () = first.wait_for_health(200, "standby") => {}
+        () = second.wait_for_health(200, "standby") => {}
+    }
+    drop(first);
+    server.query(&insert);
+    second
+        .wait_for_metric("published_total", |rows| rows == 1.0)
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn converts_column_types_and_creation_time() {
+    let server = PostgresServer::start().await;
+    create_outbox(&server);
+    server.query(
+        "CREATE TYPE kind AS ENUM ('order.paid'); ALTER TABLE pushrail_outbox ALTER sequence TYPE int, \
+         ALTER payload TYPE jsonb USING payload::jsonb, ALTER payload DROP NOT NULL, ALTER id TYPE text, \
+         ALTER tenant TYPE int USING 0, ALTER type TYPE kind USING type::kind, ALTER ordering_key TYPE int USING 0",
+    );
+    let insert = |id: &str, payload: &str| {
+        server.query(&format!(
+            "INSERT INTO pushrail_outbox (id, tenant, type, payload, ordering_key, attributes, created_at) VALUES \
+             ('{id}', 42, 'order.paid', {payload}, 7, '{{\"{id}\": true, \"total\": 1.50}}', '2020-02-03T04:05:06Z')"
+        ))
+    };
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let terminal = CliTerminal::for_node(&mut cluster, 1);
+    terminal.run_ok("pushrail tenants create 42");
+    let url = server.url("?user=postgres");
+    let remaining = "SELECT split_part(error, ':', 1) FROM pushrail_outbox ORDER BY sequence";
+    let errors = "FIELD_INVALID\nIDEMPOTENCY_KEY_CONFLICT";
+
+    // Each relay also finds a row that its predecessor, which had the opposite flag, has already published.
+    insert("plain", "'[1.50]'");
+    let relay = RelayProcess::start_with_url(url.clone(), &mut cluster, "", &[]);
+    relay.wait_for_metric("published_total", |rows| rows == 1.0).await;
+    drop(relay);
+    insert("plain", "'[1.50]'");
+    insert("timed", "'[1.50]'");
+    let relay = RelayProcess::start_with_url(url.clone(), &mut cluster, "", &["--created-at-as-time"]);
+    relay.wait_for_metric("published_total", |rows| rows == 2.0).await;
+    drop(relay);
+    server.query("ALTER TABLE pushrail_outbox ALTER payload TYPE bytea USING NULL");
+    for payload in ["'[1.50]'", "NULL", "'[2]'"] {
+        insert("timed", payload);
+    }
+    let _relay = RelayProcess::start_with_url(url, &mut cluster, "", &[]);
+
+    wait_for_query_result(&server, remaining, errors).await;
+    assert_eq!(idempotency_keys(&terminal, "42"), ["plain", "timed"]);
+    for (id, has_time) in [("plain", false), ("timed", true)] {
+        let event = terminal.run_ok(&format!(
+            "pushrail events list --tenant 42 --attribute {id}=true -o name"
+        ));
+        let get = format!("pushrail events get --tenant 42 {}", event.trim());
+        assert_contains(&terminal.run_ok(&get), "[1.50]");
+        let event = terminal.run_json(&get).to_string();
+        assert_contains(&event, r#""total":"1.50""#);
+        assert_eq!(event.contains("2020-02-03T04:05:06"), has_time, "{event}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn slow_filter_does_not_delay_other_tenants() {
+    let server = PostgresServer::start().await;
+    create_outbox(&server);
+    let mut cluster = Cluster::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let terminal = CliTerminal::for_node(&mut cluster, 1);
+    terminal.run_ok("pushrail tenants create acme; pushrail tenants create slow");
+    let receiver = WebhookReceiver::start().await;
+    let webhook = WebhookSpec::new("slow", "hook", &receiver.url("/hook"));
+    cluster.api(1).create_webhook(&webhook).await.unwrap();
+    terminal.run_ok(
+        "pushrail routes create --tenant slow --pattern '**' --destination hook \
+         --filter '(() => { const t = Date.now(); while (Date.now() - t < 25); return false })()'",
+    );
+    // The rows of `acme` need 40 rounds. If each round waited for `slow`, few of that tenant's rows would remain.
+    server.query(&format!(
+        "{INSERT} SELECT 'slow', 'order.paid', '1', NULL, NULL FROM generate_series(1, 3000); \
+         {INSERT} SELECT 'acme', 'order.paid', '1', 'k', NULL FROM generate_series(1, 40)"
+    ));
+
+    let _relay = RelayProcess::start(&server, &mut cluster, "");
+
+    let progress =
+        "SELECT tenant, count(*) BETWEEN 1000 AND 2999, count(error) FROM pushrail_outbox GROUP BY tenant";
+    wait_for_query_result(&server, progress, "slow|t|0").await;
+}
+
+/// Returns the settings, advisory locks, channels and prepared statements of the session that a client gets.
+async fn session_state(client: &Client) -> BTreeSet<String> {
+    let query = "SELECT concat(name, '=', setting) FROM pg_settings UNION SELECT pg_listening_channels() \
+        UNION SELECT locktype FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid() \
+        UNION SELECT statement FROM pg_prepared_statements";
+    let rows = Box::pin(client.query_typed(query, &[])).await.unwrap();
+    rows.iter().map(|row| row.get(0)).collect()
 }
 
 /// Writes orders until `stop` is cancelled. Each step commits some rows with ordering keys while an earlier transaction

@@ -201,7 +201,8 @@ fn parse_event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
     })
 }
 
-fn parse_attributes(object: &RawValue) -> Result<BTreeMap<String, String>, String> {
+/// Parses an object of attributes. Numbers and booleans become strings, exactly as they are written.
+pub fn parse_attributes(object: &RawValue) -> Result<BTreeMap<String, String>, String> {
     let count = json::count_top_level_items(object.get().as_bytes());
     if count > limits::JSON_MEMBERS_MAX {
         return Err(format!(

@@ -5,10 +5,13 @@
 
 mod database;
 mod holds;
+mod in_flight;
 mod outbox;
+mod pacing;
 mod probes;
 mod publish;
 mod rounds;
+mod session;
 mod table;
 
 use std::net::SocketAddr;
@@ -29,7 +32,7 @@ use crate::relay::probes::ProbeServer;
 use crate::relay::rounds::Relay;
 use crate::relay::table::TableName;
 
-/// How long the current round may continue after SIGTERM. It is less than the 10 s that Docker waits.
+/// How long the calls in flight may continue after SIGTERM. It is less than the 10 s that Docker waits.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Args)]
@@ -62,6 +65,9 @@ pub(crate) struct RelayOptions {
     /// DATABASE_URL
     #[arg(long, value_name = "FILE")]
     database_url_file: Option<PathBuf>,
+    /// Use each row's created_at as its event's time. By default, that is the time when the event is published
+    #[arg(long)]
+    created_at_as_time: bool,
     /// Serve /healthz and /metrics on this address
     #[arg(long, value_name = "ADDRESS")]
     http_listen: Option<SocketAddr>,
@@ -96,6 +102,7 @@ pub(crate) async fn run(session: &mut Session, source: RelaySource) -> Result<()
         client: &session.client,
         database: &database,
         table: &options.table,
+        created_at_as_time: options.created_at_as_time,
         probes: &probes,
         stop: &stop,
     };

@@ -129,11 +129,17 @@ impl DatabaseConfig {
         if config.get_connect_timeout().is_none() {
             config.connect_timeout(CONNECT_TIMEOUT);
         }
+        // The session sets the default name later, because PgBouncer passes this one on to clients that have none. An
+        // empty name is still sent, so that the session can recognize its startup message.
         if config.get_application_name().is_none() {
-            config.application_name("pushrail relay");
+            config.application_name("");
         }
         let tls = MakeRustlsConnect::new(tls.map_err(|error| error.to_string())?);
         Ok(Self { config, tls })
+    }
+
+    pub(super) fn application_name(&self) -> &str {
+        self.config.get_application_name().unwrap_or_default()
     }
 
     pub(super) async fn connect(&self) -> Result<Connection, tokio_postgres::Error> {

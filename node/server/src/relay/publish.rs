@@ -1,6 +1,5 @@
-//! Publishes the rows of a round in concurrent batches, and decides what each response means for its row.
+//! Publishes rows in concurrent batches, and decides what each response means for its row.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -16,7 +15,7 @@ use crate::relay::outbox::OutboxRow;
 /// The maximum rows and bytes of one call. Both leave a margin below a node's limits.
 const BATCH_ROWS_MAX: usize = 250;
 const BATCH_BYTES_MAX: i64 = 3 * 1024 * 1024;
-/// The time limit for a round's calls. The database closes a session that is idle for 30 s.
+/// The time limit for a group's calls. It leaves time for the client to try several nodes.
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What happens to a row after a call.
@@ -32,57 +31,81 @@ pub(super) enum RowOutcome {
     Unavailable(String),
 }
 
-/// Publishes rows, and returns the outcome of each.
-pub(super) async fn publish<'a>(client: &Client, rows: &'a [OutboxRow]) -> Vec<(&'a OutboxRow, RowOutcome)> {
+/// Publishes rows that are grouped by tenant, and returns their outcomes in the same order.
+pub(super) async fn publish(client: &Client, rows: &[OutboxRow]) -> Vec<RowOutcome> {
     let until = Instant::now() + PUBLISH_TIMEOUT;
-    let calls = split_into_batches(rows)
-        .into_iter()
-        .map(|batch| publish_batch(client, batch, until));
+    let mut calls = Vec::new();
+    for batch in split_into_batches(rows) {
+        calls.push(publish_batch(client, batch, until));
+    }
     join_all(calls).await.into_iter().flatten().collect()
 }
 
-fn split_into_batches(rows: &[OutboxRow]) -> Vec<Vec<&OutboxRow>> {
-    let mut batches: Vec<Vec<&OutboxRow>> = Vec::new();
-    let mut bytes = 0;
-    for row in rows {
+fn split_into_batches(rows: &[OutboxRow]) -> Vec<&[OutboxRow]> {
+    let mut batches = Vec::new();
+    let (mut start, mut bytes) = (0, 0);
+    for (index, row) in rows.iter().enumerate() {
         bytes += row.bytes;
-        match batches.last_mut() {
-            Some(batch) if batch.len() < BATCH_ROWS_MAX && bytes <= BATCH_BYTES_MAX => batch.push(row),
-            Some(_) | None => {
-                bytes = row.bytes;
-                batches.push(vec![row]);
-            }
+        let fits =
+            |next: &OutboxRow| index + 1 - start < BATCH_ROWS_MAX && bytes + next.bytes <= BATCH_BYTES_MAX;
+        if !rows.get(index + 1).is_some_and(fits) {
+            batches.push(&rows[start..=index]);
+            (start, bytes) = (index + 1, 0);
         }
     }
     batches
 }
 
-async fn publish_batch<'a>(
-    client: &Client,
-    batch: Vec<&'a OutboxRow>,
-    until: Instant,
-) -> Vec<(&'a OutboxRow, RowOutcome)> {
-    let result = call_publish(client, &batch, until).await;
-    if !matches!(&result, Err(status) if status.code() == Code::PermissionDenied) {
-        return row_outcomes(&batch, &result);
+async fn publish_batch(client: &Client, batch: &[OutboxRow], until: Instant) -> Vec<RowOutcome> {
+    let result = call_publish(client, batch, until).await;
+    let tenants = Vec::from_iter(batch.chunk_by(|left, right| left.event.tenant == right.event.tenant));
+    if tenants.len() == 1 || !matches!(&result, Err(status) if status.code() == Code::PermissionDenied) {
+        return resolve_conflicts(client, batch, &result, until).await;
     }
     // A node denies the whole batch if the API key lacks access to one of its tenants. A call for each tenant shows
     // which tenants have to wait.
-    let mut tenants: BTreeMap<&str, Vec<&OutboxRow>> = BTreeMap::new();
-    for row in batch {
-        tenants.entry(&row.event.tenant).or_default().push(row);
+    let mut outcomes = Vec::new();
+    for rows in tenants {
+        let result = call_publish(client, rows, until).await;
+        outcomes.extend(resolve_conflicts(client, rows, &result, until).await);
     }
-    let mut all = Vec::new();
-    for rows in tenants.values() {
-        all.extend(row_outcomes(rows, &call_publish(client, rows, until).await));
+    outcomes
+}
+
+/// Returns the outcomes of a call, after sending each row with a conflicting idempotency key again with its other time.
+/// A relay with the opposite `--created-at-as-time` may have published the row, which then is only a duplicate.
+async fn resolve_conflicts(
+    client: &Client,
+    rows: &[OutboxRow],
+    result: &CallResult,
+    until: Instant,
+) -> Vec<RowOutcome> {
+    let mut outcomes = row_outcomes(rows, result);
+    let (mut indexes, mut conflicts) = (Vec::new(), Vec::new());
+    for (index, error) in result.iter().flatten().enumerate() {
+        if error
+            .as_ref()
+            .is_some_and(|status| status.code() == Code::AlreadyExists)
+        {
+            let mut row = rows[index].clone();
+            row.event.time = row.other_time;
+            indexes.push(index);
+            conflicts.push(row);
+        }
     }
-    all
+    if !conflicts.is_empty() {
+        let result = call_publish(client, &conflicts, until).await;
+        for (index, outcome) in indexes.into_iter().zip(row_outcomes(&conflicts, &result)) {
+            outcomes[index] = outcome;
+        }
+    }
+    outcomes
 }
 
 /// The result of a call: the error of the whole call, or the error of each event that has one.
 type CallResult = Result<Vec<Option<Status>>, Box<Status>>;
 
-async fn call_publish(client: &Client, rows: &[&OutboxRow], until: Instant) -> CallResult {
+async fn call_publish(client: &Client, rows: &[OutboxRow], until: Instant) -> CallResult {
     let events = rows.iter().map(|row| row.event.clone()).collect();
     let response = Box::pin(client.publish_batch(PublishBatchRequest { events }));
     let unavailable = |reason: &str| Box::new(Status::unavailable(reason));
@@ -107,7 +130,7 @@ async fn call_publish(client: &Client, rows: &[&OutboxRow], until: Instant) -> C
     Ok(errors.collect())
 }
 
-fn row_outcomes<'a>(rows: &[&'a OutboxRow], result: &CallResult) -> Vec<(&'a OutboxRow, RowOutcome)> {
+fn row_outcomes(rows: &[OutboxRow], result: &CallResult) -> Vec<RowOutcome> {
     let outcome = |index: usize, row: &OutboxRow| match result {
         Ok(errors) => match &errors[index] {
             None => RowOutcome::Published,
@@ -122,7 +145,7 @@ fn row_outcomes<'a>(rows: &[&'a OutboxRow], result: &CallResult) -> Vec<(&'a Out
         Err(status) => RowOutcome::Unavailable(describe_status(status)),
     };
     let rows = rows.iter().enumerate();
-    rows.map(|(index, row)| (*row, outcome(index, row))).collect()
+    rows.map(|(index, row)| outcome(index, row)).collect()
 }
 
 /// Decides which rows wait after an error that a retry may fix.
@@ -183,6 +206,7 @@ mod tests {
             sequence,
             bytes,
             event,
+            other_time: None,
         }
     }
 
@@ -216,24 +240,27 @@ mod tests {
 
     #[test]
     fn only_per_event_error_rejects_row() {
-        let row = row(7, "", 1);
+        let rows = [row(7, "", 1)];
         let invalid = status(Code::InvalidArgument, "FIELD_INVALID");
 
-        let single = row_outcomes(&[&row], &Ok(vec![Some(invalid.clone())]));
-        let whole = row_outcomes(&[&row], &Err(Box::new(invalid)));
+        let single = row_outcomes(&rows, &Ok(vec![Some(invalid.clone())]));
+        let whole = row_outcomes(&rows, &Err(Box::new(invalid)));
 
         assert_eq!(
-            single[0].1,
+            single[0],
             RowOutcome::Rejected("FIELD_INVALID: failed".to_owned())
         );
-        assert!(matches!(whole[0].1, RowOutcome::Held(..)), "{whole:?}");
+        assert!(matches!(whole[0], RowOutcome::Held(..)), "{whole:?}");
     }
 
     #[test]
     fn batches_respect_row_and_byte_limits() {
         let lengths = |count: i64, bytes: i64| {
             let rows: Vec<OutboxRow> = (0..count).map(|sequence| row(sequence, "", bytes)).collect();
-            split_into_batches(&rows).iter().map(Vec::len).collect::<Vec<_>>()
+            split_into_batches(&rows)
+                .into_iter()
+                .map(<[_]>::len)
+                .collect::<Vec<_>>()
         };
 
         assert_eq!(lengths(501, 1), [250, 250, 1]);

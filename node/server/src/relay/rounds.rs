@@ -1,7 +1,7 @@
 //! The relay's loop: connect, wait for the lock, and then read, publish and delete one round of rows at a time.
 //!
-//! Invariant: a round has at most one row per tenant and ordering key, and ends before the next one is read. A batch is
-//! not atomic, so a second row in flight could be accepted while the first one fails.
+//! Invariant: a round has at most one row per tenant and ordering key, and omits the tenants that have rows in flight.
+//! A batch is not atomic, so a second row in flight could be accepted while the first one fails.
 
 use std::time::{Duration, Instant};
 
@@ -13,25 +13,44 @@ use tracing::{info, warn};
 
 use crate::relay::database::DatabaseConfig;
 use crate::relay::holds::{BackoffScope, RetryBackoffs};
-use crate::relay::outbox::{Outbox, OutboxError, ROUND_ROWS_MAX, RoundRows};
+use crate::relay::in_flight::InFlight;
+use crate::relay::outbox::{Outbox, ROUND_ROWS_MAX, RoundRows};
+use crate::relay::pacing::TenantPacing;
 use crate::relay::probes::ProbeServer;
-use crate::relay::publish::{RowOutcome, publish};
+use crate::relay::publish::RowOutcome;
+use crate::relay::session::{DatabaseError, DatabaseSession};
 use crate::relay::table::TableName;
 
 /// How often the relay polls an idle table or the lock, measures the backlog, and retries after an outage.
 const INTERVAL: Duration = Duration::from_secs(1);
+/// How often the relay polls an idle table behind a pooler, where it receives no notifications.
+const POOLED_INTERVAL: Duration = Duration::from_millis(100);
+/// No round starts while this many full rounds are in flight, which limits the relay's memory. Slow tenants stop one
+/// round earlier, so that they leave room for the others.
+const ROUNDS_IN_FLIGHT: u8 = 3;
 /// How many rows a deep scan reads. Such a scan takes about a second.
 const DEEP_SCAN_ROWS: i64 = 1_000_000;
-/// The time between deep scans, as a multiple of the last one's duration. They then use a fifth of the relay's time.
-const DEEP_SCAN_PAUSE: u32 = 4;
+/// The time between deep scans or polls, as a multiple of the last one's duration. They then use a fifth of the time.
+const SCAN_PAUSE: u32 = 4;
 
 /// A relay for one table.
 pub(super) struct Relay<'a> {
     pub(super) client: &'a Client,
     pub(super) database: &'a DatabaseConfig,
     pub(super) table: &'a TableName,
+    pub(super) created_at_as_time: bool,
     pub(super) probes: &'a ProbeServer,
     pub(super) stop: &'a CancellationToken,
+}
+
+/// What the relay remembers between the rounds of one connection.
+struct RoundState {
+    holds: RetryBackoffs,
+    pacing: TenantPacing,
+    in_flight: InFlight,
+    /// No round starts before this time, because the cluster was unavailable.
+    resume_at: Instant,
+    deep_scan_at: Instant,
 }
 
 impl Relay<'_> {
@@ -49,59 +68,118 @@ impl Relay<'_> {
         }
     }
 
-    async fn connect_and_relay(&self) -> Result<(), OutboxError> {
-        let outbox = Outbox::open(self.database, self.table).await?;
-        info!("connected to the database, and waiting for the lock");
-        while !outbox.try_become_active_relay().await? {
-            self.measure_backlog(&outbox).await?;
-            self.probes.update(|state| state.problem = None);
-            self.sleep_one_interval().await;
+    async fn connect_and_relay(&self) -> Result<(), DatabaseError> {
+        let mut outbox = Outbox {
+            session: DatabaseSession::open(self.database, self.table).await?,
+            created_at_as_time: self.created_at_as_time,
+        };
+        outbox.check_privileges().await?;
+        let pooled = outbox.session.is_pooled();
+        info!(pooled, "connected to the database, and waiting for the lock");
+        let mut rounds = RoundState {
+            holds: RetryBackoffs::default(),
+            pacing: TenantPacing::default(),
+            in_flight: InFlight::default(),
+            resume_at: Instant::now(),
+            deep_scan_at: Instant::now(),
+        };
+        let mut measure_at = Instant::now();
+        loop {
+            let is_active = outbox.session.begin_with_lock().await?;
+            if Instant::now() >= measure_at {
+                self.measure_backlog(&outbox).await?;
+                rounds.pacing.forget_idle_tenants(Instant::now());
+                measure_at = Instant::now() + INTERVAL;
+            }
+            self.report_role(is_active);
+            let mut invalid = Vec::new();
             if self.stop.is_cancelled() {
+                rounds.in_flight.wait_for_group().await;
+            } else if is_active {
+                invalid = self.start_round_or_wait(&outbox, &mut rounds).await?;
+            }
+            // A relay that has lost the lock still records its last calls. The next relay starts with the same rows,
+            // so neither can reorder a key.
+            self.commit_outcomes(&outbox, &mut rounds, invalid).await?;
+            if !is_active {
+                self.sleep_one_interval().await;
+            }
+            if self.stop.is_cancelled() && rounds.in_flight.is_empty() {
                 return Ok(());
             }
         }
-        info!("this relay is now active");
-        self.probes.update(|state| state.active = true);
-        let mut holds = RetryBackoffs::default();
-        let mut measure_at = Instant::now();
-        let mut deep_scan_at = Instant::now();
-        while !self.stop.is_cancelled() {
-            if Instant::now() >= measure_at {
-                self.measure_backlog(&outbox).await?;
-                measure_at = Instant::now() + INTERVAL;
-            }
-            let round = read_next_round(
-                &outbox,
-                &holds.scopes_in_backoff(Instant::now()),
-                &mut deep_scan_at,
-            )
-            .await?;
-            if round.scanned > 0 {
-                self.relay_round(&outbox, round, &mut holds).await?;
-                continue;
-            }
-            self.probes.update(|state| state.problem = None);
-            tokio::select! {
-                () = outbox.wait_for_change() => {}
-                () = self.sleep_one_interval() => {}
-            }
-        }
-        Ok(())
     }
 
-    /// Publishes a round, and records its outcomes in the table and in `holds`.
-    async fn relay_round(
+    fn report_role(&self, is_active: bool) {
+        self.probes.update(|state| {
+            match (state.active, is_active) {
+                (false, true) => info!("this relay is now active"),
+                (true, false) => info!("another relay has taken over"),
+                _ => {}
+            }
+            state.active = is_active;
+            if !is_active {
+                state.problem = None;
+            }
+        });
+    }
+
+    /// Starts a round and returns its invalid rows. If no round can start, waits until that may have changed.
+    async fn start_round_or_wait(
         &self,
         outbox: &Outbox<'_>,
-        round: RoundRows,
-        holds: &mut RetryBackoffs,
-    ) -> Result<(), OutboxError> {
-        let outcomes = publish(self.client, &round.rows).await;
+        rounds: &mut RoundState,
+    ) -> Result<Vec<(i64, String)>, DatabaseError> {
+        let start = Instant::now();
+        if start >= rounds.resume_at && !rounds.in_flight.fills_rounds(ROUNDS_IN_FLIGHT) {
+            let mut held = rounds.holds.scopes_in_backoff(start);
+            held.extend(rounds.in_flight.tenants().cloned().map(BackoffScope::Tenant));
+            if rounds.in_flight.fills_rounds(ROUNDS_IN_FLIGHT - 1) {
+                held.extend(rounds.pacing.slow_tenants().cloned().map(BackoffScope::Tenant));
+            }
+            let round = read_next_round(outbox, &held, &mut rounds.deep_scan_at).await?;
+            if round.scanned > 0 {
+                let groups = rounds.pacing.split_into_groups(round.rows);
+                rounds.in_flight.start_round(self.client, groups).await;
+                return Ok(round.invalid);
+            }
+            if rounds.in_flight.is_empty() {
+                self.probes.update(|state| state.problem = None);
+            }
+        }
+        let interval = if outbox.session.is_pooled() {
+            (start.elapsed() * SCAN_PAUSE).clamp(POOLED_INTERVAL, INTERVAL)
+        } else {
+            rounds.resume_at.checked_duration_since(start).unwrap_or(INTERVAL)
+        };
+        tokio::select! {
+            () = outbox.session.wait_for_notification() => {}
+            Some(_) = rounds.in_flight.wait_for_group() => {}
+            _ = timeout(interval, self.stop.cancelled()) => {}
+        }
+        Ok(Vec::new())
+    }
+
+    /// Records the `rejected` rows and the outcomes of the finished groups, and ends the transaction.
+    async fn commit_outcomes(
+        &self,
+        outbox: &Outbox<'_>,
+        rounds: &mut RoundState,
+        mut rejected: Vec<(i64, String)>,
+    ) -> Result<(), DatabaseError> {
+        let now = Instant::now();
+        let mut outcomes = Vec::new();
+        for group in rounds.in_flight.take_finished() {
+            rounds.pacing.record(&group.outcomes, group.duration, now);
+            outcomes.extend(group.outcomes);
+        }
+        if outcomes.is_empty() && rejected.is_empty() {
+            return outbox.session.commit().await;
+        }
+        let holds = &mut rounds.holds;
         let mut published = Vec::new();
-        let mut rejected = round.invalid;
         let mut newly_held = None;
         let mut unavailable = None;
-        let now = Instant::now();
         // Order: release before holding, because a tenant can reach its quota in the middle of a round.
         for (row, outcome) in &outcomes {
             if *outcome == RowOutcome::Published {
@@ -131,6 +209,7 @@ impl Relay<'_> {
                 "rows were rejected permanently; see their error column"
             );
         }
+        outbox.session.commit().await?;
         if let Some((sequence, error)) = newly_held {
             warn!(sequence, %error, "rows are held back and will be retried");
         }
@@ -138,14 +217,14 @@ impl Relay<'_> {
             state.published_rows += published.len();
             state.problem = unavailable.is_some().then_some("cannot publish to the cluster");
         });
-        if let Some(error) = unavailable {
+        if let Some(error) = unavailable.filter(|_| now >= rounds.resume_at) {
             warn!(%error, "cannot publish to the cluster");
-            self.sleep_one_interval().await;
+            rounds.resume_at = now + INTERVAL;
         }
         Ok(())
     }
 
-    async fn measure_backlog(&self, outbox: &Outbox<'_>) -> Result<(), OutboxError> {
+    async fn measure_backlog(&self, outbox: &Outbox<'_>) -> Result<(), DatabaseError> {
         let backlog = outbox.backlog().await?;
         self.probes
             .update(|state| state.backlog = backlog.map(|backlog| (backlog, Instant::now())));
@@ -164,7 +243,7 @@ async fn read_next_round(
     outbox: &Outbox<'_>,
     held: &[BackoffScope],
     deep_scan_at: &mut Instant,
-) -> Result<RoundRows, OutboxError> {
+) -> Result<RoundRows, DatabaseError> {
     let round = outbox.read_round(held, ROUND_ROWS_MAX).await?;
     let chosen = i64::try_from(round.rows.len()).unwrap_or(i64::MAX);
     let start = Instant::now();
@@ -172,6 +251,6 @@ async fn read_next_round(
         return Ok(round);
     }
     let round = outbox.read_round(held, DEEP_SCAN_ROWS).await?;
-    *deep_scan_at = Instant::now() + start.elapsed() * DEEP_SCAN_PAUSE;
+    *deep_scan_at = Instant::now() + start.elapsed() * SCAN_PAUSE;
     Ok(round)
 }

@@ -9,7 +9,7 @@ CREATE TABLE {table} (
     -- JSON, which is published byte for byte.
     payload      text NOT NULL,
     ordering_key text,
-    -- An object whose values are strings.
+    -- An object whose values are strings, numbers or booleans.
     attributes   jsonb,
     created_at   timestamptz NOT NULL DEFAULT clock_timestamp(),
     -- Why the row was rejected permanently. Set this to NULL to try the row again.
