@@ -31,6 +31,17 @@ async fn with_attempt_timeout(limit: Duration, requests: impl Future<Output = Se
     }
 }
 
+/// Joins JSON values with commas. Each is freed once it is copied, because one row can have a hundred megabytes.
+fn join_json(start: &str, items: Vec<String>, end: &str) -> String {
+    let bytes: usize = items.iter().map(|item| item.len() + 1).sum();
+    let mut json = String::with_capacity(start.len() + bytes + end.len());
+    json.push_str(start);
+    for (index, item) in items.into_iter().enumerate() {
+        json.extend([if index == 0 { "" } else { "," }, item.as_str()]);
+    }
+    json + end
+}
+
 /// Returns the error code of a reply, if the request failed as a whole.
 fn request_error_code(reply: &SendResult) -> Option<&str> {
     match &reply.fault {

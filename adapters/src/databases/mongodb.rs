@@ -309,9 +309,7 @@ impl CollectionClient {
     fn build_insert_command(&self, batch: &[OutgoingEvent<'_>]) -> Result<RawDocumentBuf, SendError> {
         let mut documents = RawArrayBuf::new();
         for dispatch in batch {
-            let document =
-                RawDocumentBuf::try_from(&document::from_event(dispatch, self.as_text, &self.fields)?);
-            documents.push(document.map_err(|_| unsendable_error(SendFault::Unsendable))?);
+            documents.push(document::from_event(dispatch, self.as_text, &self.fields)?);
         }
         Ok(rawdoc! {
             "insert": template::expand_table_name(&self.name, batch),

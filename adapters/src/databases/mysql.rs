@@ -261,8 +261,7 @@ impl MySqlTableClient {
             };
             let id = connection.client.id();
             let remote = connection.remote.clone();
-            let Ok(result) = timeout_at(until, self.run_statement(&mut connection.client, batch)).await
-            else {
+            let Ok(result) = timeout_at(until, self.run_statement(&mut connection, batch)).await else {
                 drop(connection);
                 let server = Arc::clone(&self.server);
                 let table = self.quoted_table_name(batch);
@@ -274,7 +273,9 @@ impl MySqlTableClient {
                 );
             };
             if !result.as_ref().is_err_and(is_fatal_to_connection) {
-                self.idle.put(connection);
+                if connection.buffers.may_be_kept() {
+                    self.idle.put(connection);
+                }
             } else if was_idle {
                 // The server closed the idle connection or has become a replica. A new connection may succeed.
                 continue;
@@ -289,7 +290,7 @@ impl MySqlTableClient {
     /// Runs the statement for a batch. The inner error is a missing index for an upsert, or a field that does not fit.
     async fn run_statement(
         &self,
-        client: &mut Conn,
+        Connection { client, buffers, .. }: &mut Connection,
         batch: &[OutgoingEvent<'_>],
     ) -> Result<Result<WriteResult, SendError>, Error> {
         if batch.is_empty() {
@@ -321,6 +322,8 @@ impl MySqlTableClient {
             }
         });
         let parameters: Vec<Value> = parameters.collect();
+        let bytes: u64 = parameters.iter().map(Value::bin_len).sum();
+        buffers.record_statement(batch, usize::try_from(bytes).unwrap_or(usize::MAX));
         let statement = client.prep(self.insert_statement(batch)).await?;
         if let Some(key) = &self.key {
             return self

@@ -229,7 +229,9 @@ impl PostgresTableClient {
                 );
             };
             if !result.as_ref().is_err_and(is_fatal_to_connection) {
-                self.idle.put(connection);
+                if connection.buffers.may_be_kept() {
+                    self.idle.put(connection);
+                }
             } else if was_idle {
                 // The server closed the idle connection or has become a standby. A new connection may succeed.
                 continue;
@@ -258,6 +260,8 @@ impl PostgresTableClient {
             Ok(insert) => insert,
             Err(failed) => return Ok(Err(failed)),
         };
+        let bytes = insert.rows.iter().flatten().flatten().map(String::len).sum();
+        connection.buffers.record_statement(batch, bytes);
         match insert
             .insert_rows(&connection.client, &mut connection.schemas)
             .await

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 const MIB: u64 = 1024 * 1024;
 
-/// Returns the memory limit of the driver process that all destinations share. Each attempt in flight holds 256 KiB of
-/// payloads, which a driver copies several times.
+/// Returns the memory limit of the driver process that all destinations share. The node's memory budget keeps
+/// the requests in flight below half of it, and the rest is for connections and responses.
 pub(super) fn shared_process_memory_bytes_max(attempts_max: usize) -> u64 {
     attempts_max.max(512) as u64 * 3 * MIB / 2
 }

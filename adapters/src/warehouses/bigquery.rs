@@ -33,7 +33,7 @@ use crate::spec::{
     AdapterSpec, BatchLimits, DestinationFamily, FieldRequirement, FieldSpec, KeylessAuthFields,
 };
 use crate::timeout;
-use crate::warehouses::{code_for_classification, permanent_rule, transient_rule, truncate_code};
+use crate::warehouses::{code_for_classification, join_json, permanent_rule, transient_rule, truncate_code};
 
 mod client;
 mod schema;
@@ -315,7 +315,7 @@ impl BigQueryApi {
         types: &ColumnTypes,
     ) -> Result<HttpRequest, SendError> {
         let rows = batch.iter().map(|dispatch| self.encode_row(dispatch, types));
-        let rows = rows.collect::<Result<Vec<_>, _>>()?.join(",");
+        let rows = rows.collect::<Result<Vec<_>, _>>()?;
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -326,7 +326,7 @@ impl BigQueryApi {
                 template::expand_table_name(&self.table, batch)
             )),
             headers,
-            body: format!(r#"{{"rows":[{rows}],"skipInvalidRows":true}}"#).into(),
+            body: join_json(r#"{"rows":["#, rows, r#"],"skipInvalidRows":true}"#).into(),
         })
     }
 
@@ -352,8 +352,11 @@ impl BigQueryApi {
             id.extend(digest.iter().take(16).map(|byte| format!("{byte:02x}")));
         }
         let id = quote::json_string(&id);
-        let members = members.join(",");
-        Ok(format!(r#"{{"insertId":{id},"json":{{{members}}}}}"#))
+        Ok(join_json(
+            &format!(r#"{{"insertId":{id},"json":{{"#),
+            members,
+            "}}",
+        ))
     }
 }
 

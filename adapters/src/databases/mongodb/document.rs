@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use mongodb::bson::{Bson, DateTime, Document, doc};
+use mongodb::bson::{Bson, DateTime, Document, RawDocumentBuf, doc};
 use pushrail_model::time::Timestamp;
 
 use crate::adapter::{OutgoingEvent, SendFault};
@@ -12,12 +12,15 @@ use crate::net::SendError;
 use crate::settings::columns::{self, ColumnMapping, EventPart};
 use crate::settings::path::PayloadValue;
 
+/// MongoDB's limit on a document.
+const DOCUMENT_BYTES_MAX: usize = 16 * 1024 * 1024;
+
 /// Builds an event's document. The event's id becomes `_id`, so the collection rejects a duplicate.
 pub(super) fn from_event(
     dispatch: &OutgoingEvent<'_>,
     as_text: bool,
     fields: &ColumnMapping,
-) -> Result<Document, SendError> {
+) -> Result<RawDocumentBuf, SendError> {
     let at = |at: Timestamp| {
         let at = envelope::to_datetime(at).map_err(unsendable_error);
         at.map(|at| DateTime::from_millis(at.as_millisecond()))
@@ -39,6 +42,7 @@ pub(super) fn from_event(
         let attributes = attributes.map(|(name, value)| (name.clone(), Bson::from(value.as_str())));
         document.insert("attributes", attributes.collect::<Document>());
     }
+    let mut document = encode(&document)?;
     for ((name, part), found) in fields.iter().zip(columns::find_payload_fields(fields, dispatch)) {
         let value = match (part, found) {
             (EventPart::Field(path), Some(found)) => field_to_bson(found).map_err(|reason| SendError {
@@ -48,18 +52,47 @@ pub(super) fn from_event(
             (EventPart::Attribute(name), _) => details.attributes.get(name).map_or(Bson::Null, Bson::from),
             _ => Bson::Null,
         };
-        document.insert(name.as_str(), value);
+        append(&mut document, name, value)?;
     }
     match std::str::from_utf8(&dispatch.body) {
         Ok(text) => {
             let bson = if as_text { None } else { payload::to_bson(text) };
-            document.insert("payload", bson.unwrap_or_else(|| text.into()));
+            append(&mut document, "payload", bson.unwrap_or_else(|| text.into()))?;
         }
         Err(_) => {
-            document.insert("payload_base64", STANDARD.encode(&dispatch.body));
+            append(&mut document, "payload_base64", STANDARD.encode(&dispatch.body))?;
         }
     }
     Ok(document)
+}
+
+/// Encodes a field at the end of a document. Only one field at a time exists as a tree, which can be fifty times the
+/// size of its text.
+pub(super) fn append(
+    document: &mut RawDocumentBuf,
+    name: &str,
+    value: impl Into<Bson>,
+) -> Result<(), SendError> {
+    let mut field = Document::new();
+    field.insert(name, value);
+    for (name, value) in encode(&field)?.iter().flatten() {
+        document.append(name, value);
+    }
+    let bytes = document.as_bytes().len();
+    if bytes > DOCUMENT_BYTES_MAX {
+        return Err(SendError {
+            fault: SendFault::Unsendable,
+            detail: format!(
+                "with `{name}`, the document has {bytes} bytes; the limit is {DOCUMENT_BYTES_MAX}"
+            ),
+        });
+    }
+    Ok(())
+}
+
+/// Encodes a document as BSON.
+pub(super) fn encode(document: &Document) -> Result<RawDocumentBuf, SendError> {
+    RawDocumentBuf::try_from(document).map_err(|_| unsendable_error(SendFault::Unsendable))
 }
 
 /// Converts a field of the payload. Unlike the payload as a whole, it never falls back to a string, which would change

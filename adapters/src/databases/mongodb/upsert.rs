@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use mongodb::bson::{Bson, Document, RawArrayBuf, RawDocumentBuf, doc, rawdoc};
+use mongodb::bson::{Bson, Document, RawArrayBuf, RawBson, RawDocumentBuf, doc, rawdoc};
 
 use super::{CollectionClient, document, response, unsendable_error};
 use crate::adapter::{EventSendResult, OutgoingEvent, SendFault};
@@ -99,30 +99,33 @@ impl CollectionClient {
         let mut updates = RawArrayBuf::new();
         let mut keys = Vec::new();
         for dispatch in batch {
-            let mut fields = document::from_event(dispatch, self.as_text, &self.fields)?;
+            let event = document::from_event(dispatch, self.as_text, &self.fields)?;
+            let field = |name: &str| event.get(name).ok().flatten();
             let absent: Vec<&str> = OPTIONAL
                 .into_iter()
-                .filter(|name| !fields.contains_key(name))
+                .filter(|name| field(name).is_none())
                 .collect();
-            fields.remove("_id");
-            fields.insert(DOCUMENT_EVENT_ID, dispatch.event_id.as_str());
             // A new document gets its key from the filter.
+            let mut fields: RawDocumentBuf = (event.iter().flatten())
+                .filter(|(name, _)| {
+                    !["_id", DOCUMENT_EVENT_ID].contains(&name.as_str()) && !key.has_column(name.as_str())
+                })
+                .collect();
+            document::append(&mut fields, DOCUMENT_EVENT_ID, dispatch.event_id.as_str())?;
             let mut values = Document::new();
             let mut filter = Document::new();
             for name in &key.columns {
-                let value = fields.remove(name).unwrap_or(Bson::Null);
+                let value = field(name).map_or(Ok(Bson::Null), Bson::try_from);
+                let value = value.map_err(|_| unsendable_error(SendFault::Unsendable))?;
                 filter.insert(name.as_str(), doc! { "$eq": value.clone() });
                 values.insert(name.as_str(), value);
             }
-            let update = doc! {
-                "q": filter,
+            updates.push(rawdoc! {
+                "q": document::encode(&filter)?,
                 "u": [replace_unless_newer_stage(&dispatch.event_id, fields, &absent)],
                 "upsert": true,
-                "collation": collation.clone(),
-            };
-            updates.push(
-                RawDocumentBuf::try_from(&update).map_err(|_| unsendable_error(SendFault::Unsendable))?,
-            );
+                "collation": document::encode(collation)?,
+            });
             keys.push(values);
         }
         Ok((updates, keys))
@@ -166,18 +169,18 @@ impl CollectionClient {
 }
 
 /// Returns the pipeline stage that sets `fields` and removes `absent`, unless the document has a later event.
-fn replace_unless_newer_stage(event_id: &str, fields: Document, absent: &[&str]) -> Document {
+fn replace_unless_newer_stage(event_id: &str, fields: RawDocumentBuf, absent: &[&str]) -> RawDocumentBuf {
     let path = format!("${DOCUMENT_EVENT_ID}");
-    let old = doc! { "$cond": [{ "$eq": [{ "$type": path.as_str() }, "string"] }, path.as_str(), ""] };
+    let old = rawdoc! { "$cond": [{ "$eq": [{ "$type": path.as_str() }, "string"] }, path.as_str(), ""] };
     // Unlike `$gt`, these operators ignore the collation, which may order digits as numbers.
-    let is_later = doc! { "$and": [
+    let is_later = rawdoc! { "$and": [
         { "$gt": [{ "$strcasecmp": [old.clone(), { "$literal": event_id }] }, 0] },
         { "$eq": [{ "$indexOfBytes": [old, EVENT_ID_PREFIX] }, 0] },
     ] };
-    let kept = absent.iter().fold(Bson::from("$$ROOT"), |input, name| {
-        doc! { "$unsetField": { "field": *name, "input": input } }.into()
+    let kept = absent.iter().fold(RawBson::from("$$ROOT"), |input, name| {
+        rawdoc! { "$unsetField": { "field": *name, "input": input } }.into()
     });
-    doc! { "$replaceWith": { "$cond": [is_later, "$$ROOT", { "$mergeObjects": [kept, { "$literal": fields }] }] } }
+    rawdoc! { "$replaceWith": { "$cond": [is_later, "$$ROOT", { "$mergeObjects": [kept, { "$literal": fields }] }] } }
 }
 
 /// Returns the filter for the documents that hold one of these events. It includes the keys, so that it can use their

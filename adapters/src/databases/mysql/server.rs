@@ -10,6 +10,7 @@ use url::Url;
 use super::{PORT, rules};
 use crate::adapter::SendFault;
 use crate::databases;
+use crate::databases::buffers::ConnectionBuffers;
 use crate::net::relay::calls::RelayClient;
 use crate::net::stream::{StreamConnector, TlsMode};
 use crate::net::{OutboundNetwork, SendError, client_certificate, root_cause_message};
@@ -61,6 +62,7 @@ pub(super) struct MySqlServer {
 /// An open connection. Dropping it closes the socket, even during a statement.
 pub(super) struct Connection {
     pub(super) client: Conn,
+    pub(super) buffers: ConnectionBuffers,
     pub(super) remote: String,
 }
 
@@ -232,7 +234,11 @@ impl MySqlServer {
             let mut client = Conn::new(options).await?;
             match client.query_drop(lock_limits).await {
                 Err(error) if error.is_fatal() => Err(error),
-                Ok(()) | Err(_) => Ok(Connection { client, remote }),
+                Ok(()) | Err(_) => Ok(Connection {
+                    client,
+                    buffers: ConnectionBuffers::default(),
+                    remote,
+                }),
             }
         };
         let result = timeout_at(until, login).await;

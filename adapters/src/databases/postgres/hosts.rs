@@ -20,6 +20,7 @@ use super::table::SchemaCache;
 use super::{PORT, SPEC, rules};
 use crate::adapter::{SendFault, SendResult};
 use crate::databases;
+use crate::databases::buffers::ConnectionBuffers;
 use crate::net::relay::calls::{RelayClient, loopback_error};
 use crate::net::stream::TlsMode;
 use crate::net::{OutboundNetwork, SendError, client_certificate, root_cause_message, trust};
@@ -45,6 +46,7 @@ pub(super) struct PostgresHosts {
 pub(super) struct Connection {
     pub(super) client: Client,
     pub(super) schemas: SchemaCache,
+    pub(super) buffers: ConnectionBuffers,
     /// Host and port, as in the URL.
     pub(super) server: String,
     pub(super) remote: String,
@@ -173,6 +175,7 @@ impl PostgresHosts {
             let connection = Connection {
                 client,
                 schemas: SchemaCache::default(),
+                buffers: ConnectionBuffers::default(),
                 server: server.clone(),
                 remote,
                 host,
@@ -259,8 +262,10 @@ fn combine_errors(mut failures: Vec<SendError>) -> SendError {
         let outcome = crate::rules::classify_send_result(&SPEC, &SendResult::from_fault(fault.clone(), ""));
         match (fault, outcome) {
             (SendFault::Code(code), _) if rules::WRONG_PASSWORD.contains(&code.as_str()) => 0,
-            (_, Outcome::Failed(failure)) if failure.class == FailureClass::Transient => 1,
-            _ => 2,
+            // This host was not tried, so the request is repeated without using an attempt.
+            (SendFault::Interrupted, _) => 1,
+            (_, Outcome::Failed(failure)) if failure.class == FailureClass::Transient => 2,
+            _ => 3,
         }
     });
     let details: Vec<&str> = failures.iter().map(|failed| failed.detail.as_str()).collect();

@@ -2,9 +2,12 @@
 //! (what happens to it next). The delivery loop spawns the exchanges.
 
 use std::collections::{HashMap, HashSet};
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures::FutureExt as _;
 use metrics::{counter, histogram};
 use pushrail_adapters::adapter::{Adapter, OutgoingEvent, SendFault, SendResult};
 use pushrail_adapters::send::{GRACE, send_catching_panics};
@@ -26,6 +29,7 @@ use pushrail_raft::replica::Replica;
 use pushrail_scripts::ScriptRunner;
 
 use crate::delivery::batch_reply::{PerDeliveryReplies, SentBatch, has_unknown_error_code};
+use crate::delivery::budget::Reservation;
 use crate::delivery::encryption::EventEncryption;
 use crate::delivery::fence::FenceGuard;
 use crate::delivery::link_cache::OpenDestinationClient;
@@ -34,12 +38,15 @@ use crate::delivery::order;
 use crate::delivery::outbound::endpoints::EndpointTable;
 use crate::delivery::outgoing::{self, OutgoingContent, WithholdReason};
 use crate::delivery::refilter;
+use crate::delivery::sizing::{BatchSizer, SizeForecast};
 use crate::delivery::unknown_code;
 use crate::delivery::verdict::{self, VerdictInput};
 use crate::keyring::Keyring;
 use crate::metrics::{ATTEMPT_DURATION_SECONDS, ATTEMPTS_TOTAL, PUBLISH_TO_RECEIVER_SECONDS};
 use crate::traces;
 
+/// Encoding a larger request would delay the other tasks of its thread. The memory budget limits their number.
+const INLINE_REQUEST_BYTES_MAX: usize = 1024 * 1024;
 const RETRY_WINDOW_EXPIRED: &str = "the retry window ended while the destination was still failing";
 
 /// The context that all attempts on this node share.
@@ -103,38 +110,31 @@ fn requeue_unsent(due: &DueDelivery) -> DeliveryToRequeue {
 /// A delivery is requeued in these cases:
 /// - Before it was sent, the lease expired or the destination changed.
 /// - Its driver process was replaced.
+/// - It did not fit in the request or in the node's memory.
 /// - Its batch was rejected because of another event.
 /// - An earlier event with the same ordering key failed.
 pub(crate) async fn run_attempts(
     context: &AttemptContext,
     job: AttemptBatch,
     fence_guard: FenceGuard,
+    memory: &mut Reservation,
 ) -> (Vec<Attempt>, Vec<DeliveryToRequeue>) {
     let tenant = job.link.as_ref().map_or("", |link| link.tenant.as_str());
-    let refilters = job.due.iter().any(refilter::needs_refilter);
-    let prepare = async {
-        let mut filtered_out = Vec::new();
-        if refilters {
-            let node = (&context.replica, &context.scripts, context.keyring.as_ref());
-            // Box the future, so that it does not increase the task size of attempts that run no filters.
-            filtered_out = Box::pin(refilter::find_deliveries_to_withhold(
-                node, tenant, job.queue, &job.due,
-            ))
-            .await;
+    let (fence_guard, (prepared, request_bytes), unchanged) = {
+        let mut prepare = pin!(prepare_contents(context, &job, tenant, memory));
+        match prepare.as_mut().now_or_never() {
+            Some(prepared) => (fence_guard, prepared, true),
+            None => {
+                // Release the fence guard while waiting for scripts or memory. Otherwise the fence could not advance,
+                // which would delay calls that wait for it, such as pausing another destination.
+                let (fence_guard, prepared) = fence_guard.release_while_awaiting(prepare).await;
+                (
+                    fence_guard,
+                    prepared,
+                    is_destination_and_epoch_unchanged(context, &job),
+                )
+            }
         }
-        outgoing::prepare_batch(&context.scripts, &context.keyring, tenant, &job.due, filtered_out).await
-    };
-    let (fence_guard, prepared, unchanged) = if refilters || job.due.iter().any(outgoing::needs_transform) {
-        // Release the fence guard while scripts run. Otherwise a slow script would keep the fence from
-        // advancing, and delay calls that wait for the fence, such as pausing another destination.
-        let (fence_guard, prepared) = fence_guard.release_while_awaiting(prepare).await;
-        (
-            fence_guard,
-            prepared,
-            is_destination_and_epoch_unchanged(context, &job),
-        )
-    } else {
-        (fence_guard, prepare.await, true)
     };
     let lease = context.replica.lease_for_view_index(fence_guard.index());
     if !lease.is_held() || !unchanged {
@@ -146,7 +146,7 @@ pub(crate) async fn run_attempts(
     drop(fence_guard);
     let mut sent = Vec::new();
     let mut unsent = Vec::new();
-    let mut behind = Vec::new();
+    let mut behind: Vec<_> = job.due[prepared.len()..].iter().map(requeue_unsent).collect();
     let mut stopped = HashSet::new();
     for (due, outgoing) in job.due.iter().zip(prepared) {
         let group = due.delivery.order_group;
@@ -175,7 +175,14 @@ pub(crate) async fn run_attempts(
         unsent.push(attempt);
     }
     let (attempts, mut returned) = match &job.link {
-        Ok(link) if !sent.is_empty() => send_batch(context, &job, link, start, &sent, unsent).await,
+        Ok(link) if !sent.is_empty() => {
+            let mut sending = pin!(send_batch(context, &job, link, start, &sent, unsent));
+            if request_bytes <= INLINE_REQUEST_BYTES_MAX {
+                sending.await
+            } else {
+                poll_fn(|task| tokio::task::block_in_place(|| sending.as_mut().poll(task))).await
+            }
+        }
         Ok(_) | Err(_) => (unsent, Vec::new()),
     };
     returned.extend(behind);
@@ -193,6 +200,35 @@ pub(crate) async fn run_attempts(
         }
     }
     (attempts, returned)
+}
+
+/// Returns the content of the job's first deliveries, as many as fit, and the estimated size of their request.
+async fn prepare_contents<'a>(
+    context: &AttemptContext,
+    job: &'a AttemptBatch,
+    tenant: &str,
+    memory: &mut Reservation,
+) -> (Vec<Result<OutgoingContent<'a>, WithholdReason>>, usize) {
+    let (forecast, bytes_max) = match &job.link {
+        Ok(link) => (link.forecast.as_ref(), link.link.batch_limits().bytes_max),
+        Err(_) => (&SizeForecast::default(), usize::MAX),
+    };
+    let mut sizer = BatchSizer::new(forecast, memory, &job.due, bytes_max);
+    if !sizer.reserve_first(&job.due[0]).await {
+        return (Vec::new(), 0);
+    }
+    let mut withheld = HashMap::new();
+    if job.due.iter().any(refilter::needs_refilter) {
+        let node = (&context.replica, &context.scripts, context.keyring.as_ref());
+        // Box the future, so that it does not increase the task size of attempts that run no filters.
+        let filtering = Box::pin(refilter::find_deliveries_to_withhold(
+            node, tenant, job.queue, &job.due,
+        ));
+        withheld.extend(filtering.await);
+    }
+    let (scripts, keyring) = (&context.scripts, &context.keyring);
+    let prepared = outgoing::prepare_batch(scripts, keyring, tenant, &job.due, withheld, &mut sizer).await;
+    (prepared, sizer.finish())
 }
 
 /// Whether the destination and the shard's epoch are unchanged since the job was scheduled. The rows are in memory, so
@@ -414,6 +450,12 @@ async fn attempt_from_reply(
     reply: SendResult,
 ) -> Attempt {
     let outcome = classify_reply(job, &reply);
+    // Invariant: the duration is zero exactly if nothing was sent. Every data format can store this mark.
+    let took = if reply.was_sent() {
+        took.max(Span(1))
+    } else {
+        Span::ZERO
+    };
     let mut attempt = build_attempt(context, job, due, start, took, outcome, reply.observed);
     if attempt.verdict == Verdict::DeadLetter(DeathReason::WindowExhausted)
         && let Some(mut now) = current_destination(context, job, due).await

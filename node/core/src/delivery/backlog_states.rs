@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use pushrail_model::hint::QueueKey;
 use pushrail_model::time::Timestamp;
 
-use crate::delivery::round_robin::{InFlightSlots, RoundRobin};
+use crate::delivery::round_robin::RoundRobin;
 
 /// The state of one backlog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,10 +110,9 @@ impl BacklogStates {
         self.heads.first().map(|(due, _)| *due)
     }
 
-    /// Returns the next destination in round-robin order that may start a request. `slots` is the node's concurrency
-    /// limit.
-    pub(crate) fn next_ready(&self, in_flight: &InFlightSlots, slots: usize) -> Option<QueueKey> {
-        self.round_robin.next_eligible(in_flight, slots)
+    /// Returns the destinations that are ready.
+    pub(crate) fn ready(&self) -> &RoundRobin {
+        &self.round_robin
     }
 
     /// Moves a destination that has just started a request to the end of the round-robin order.

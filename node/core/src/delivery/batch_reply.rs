@@ -36,7 +36,7 @@ pub(crate) struct SentBatch<'a> {
 pub(crate) struct PerDeliveryReplies<'a> {
     /// The deliveries that the reply applies to, each with its own part of the reply.
     pub(crate) attributed: Vec<(&'a DueDelivery, SendResult)>,
-    /// Deliveries that failed only because of another event.
+    /// Deliveries that were interrupted, or failed only because of another event.
     pub(crate) returned: Vec<DeliveryToRequeue>,
 }
 
@@ -54,8 +54,13 @@ impl<'a> SentBatch<'a> {
     ) -> PerDeliveryReplies<'a> {
         let mut attributed = Vec::new();
         let mut others = Vec::new();
+        let mut interrupted = Vec::new();
         for (index, due) in self.sent.iter().enumerate() {
             let own_reply = reply.for_event_at_index(index);
+            if own_reply.fault == Some(SendFault::Interrupted) {
+                interrupted.push(DeliveryToRequeue::new_unsent(due.event.id.seq));
+                continue;
+            }
             match classify(&own_reply) {
                 Outcome::Failed(failure)
                     if self.sent.len() > 1
@@ -73,11 +78,15 @@ impl<'a> SentBatch<'a> {
         } else {
             others.len()
         };
-        let first_attributed = attributed.first().map(|(due, _)| *due);
+        let first_attributed = attributed
+            .iter()
+            .find(|(_, reply)| reply.was_sent())
+            .map(|(due, _)| *due);
         let first = first_attributed.or(others.first().map(|(due, ..)| *due));
         let returned = others.into_iter().map(|(due, own_reply, failure)| {
             let stores_response =
                 first_attributed.is_none() && first.is_some_and(|first| first.event.id == due.event.id);
+            let was_sent = own_reply.was_sent();
             let rejection = BatchRejection {
                 first: first.unwrap_or(due).event.id.seq,
                 destination_index: first.unwrap_or(due).delivery.destination_index,
@@ -94,12 +103,12 @@ impl<'a> SentBatch<'a> {
             DeliveryToRequeue {
                 seq: due.event.id.seq,
                 batch_max: Some(batch_max),
-                rejection: Some(rejection),
+                rejection: was_sent.then_some(rejection),
                 behind: None,
             }
         });
         PerDeliveryReplies {
-            returned: returned.collect(),
+            returned: returned.chain(interrupted).collect(),
             attributed,
         }
     }
@@ -107,6 +116,7 @@ impl<'a> SentBatch<'a> {
     /// Makes each attempt of a batch refer to the batch's first attempt, which is the only one that stores the response
     /// body.
     pub(crate) fn link_attempts_to_first(&self, attempts: &mut [&mut Attempt]) {
+        let mut attempts: Vec<_> = attempts.iter_mut().filter(|attempt| attempt.was_sent()).collect();
         let (Some(first), true) = (attempts.first(), self.sent.len() > 1) else {
             return;
         };
@@ -174,6 +184,7 @@ mod tests {
                 content: PayloadState::Plain,
                 transformed_by: None,
                 tracked_by: None,
+                waiting_since: None,
             },
             event: Event {
                 id: EventId {
@@ -295,6 +306,32 @@ mod tests {
         assert_eq!((returned(&unknown, false), returned(&unknown, true)), (0, 16));
         assert_eq!(returned(&SendResult::from_fault(SendFault::Crashed, ""), true), 0);
         assert_eq!(split_batch(1, &unknown, true), (vec![1], vec![]));
+    }
+
+    #[test]
+    fn interrupted_event_is_requeued_without_attempt() {
+        let due = [1, 2].map(due_delivery);
+        let batch = SentBatch {
+            sent: due.iter().collect(),
+            start: Timestamp(5),
+            took: Span(7),
+        };
+        let events = [None, Some(SendFault::Interrupted)].map(|fault| EventSendResult {
+            fault,
+            detail: String::new(),
+        });
+        let reply = SendResult {
+            events: events.into(),
+            ..SendResult::default()
+        };
+
+        let split = batch.split_reply(&reply, false, classify_reply);
+
+        assert_eq!(split.attributed.len(), 1);
+        assert_eq!(
+            split.returned,
+            [DeliveryToRequeue::new_unsent(due[1].event.id.seq)]
+        );
     }
 
     #[test]

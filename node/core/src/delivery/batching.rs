@@ -16,13 +16,11 @@ use pushrail_model::time::{Span, Timestamp};
 use crate::delivery::backlog::{PartialBatch, ScheduleRow};
 use crate::delivery::inspect::{DueRowStatus, inspect_due_row};
 use crate::delivery::queue::DeliveryQueue;
+use crate::delivery::sizing::{self, SizeForecast};
 use crate::delivery::verdict;
 
 /// How often the delivery loop checks whether a waiting batch has become full.
 const RECHECK_INTERVAL: Span = Span::from_secs(1);
-/// The number of payload bytes in a batch that count as one of the node's concurrency slots. A larger batch occupies
-/// proportionally more slots. The value is the size of a typical large event.
-const SLOT_BYTES: usize = 256 * 1024;
 
 /// After this many failed attempts, a delivery is no longer batched with later deliveries that have the same ordering
 /// key. This keeps a problem with one of the later deliveries from using up the first delivery's retries.
@@ -38,17 +36,9 @@ pub(crate) struct DueBatch {
     pub(crate) due: Vec<DueDelivery>,
     /// The first row that was skipped because its event type differs from that of the batch.
     pub(crate) skipped: Option<ScheduleRow>,
+    /// The memory to reserve for the batch.
+    pub(crate) memory_bytes: usize,
     bytes: usize,
-}
-
-impl DueBatch {
-    /// Returns how many of the node's concurrency slots the batch occupies.
-    pub(crate) fn concurrency_slot_count(&self) -> usize {
-        match self.due.len() {
-            1 => 1,
-            _ => (self.bytes / SLOT_BYTES).max(1),
-        }
-    }
 }
 
 /// Collects one batch of a destination.
@@ -58,6 +48,9 @@ pub(crate) struct BatchCollector<'a> {
     pub(crate) node: NodeId,
     pub(crate) key: QueueKey,
     pub(crate) limits: BatchLimits,
+    pub(crate) forecast: &'a SizeForecast,
+    /// The most memory that the batch may reserve.
+    pub(crate) memory_bytes_max: usize,
     pub(crate) now: Timestamp,
 }
 
@@ -69,20 +62,28 @@ impl BatchCollector<'_> {
         row: ScheduleRow,
         first: DueDelivery,
     ) -> Result<Option<DueBatch>, StoreError> {
+        let loaded_bytes = sizing::REQUEST_BYTES + sizing::loaded_bytes(&first);
+        let expected_bytes = loaded_bytes + self.forecast.sending_bytes(&first);
+        // An event that does not fit starts alone, and its attempt waits for the rest of its memory.
+        let fits = expected_bytes <= self.memory_bytes_max;
         let mut batch = DueBatch {
+            memory_bytes: if fits { expected_bytes } else { loaded_bytes },
             rows: vec![row],
             followers: Vec::new(),
-            bytes: payload_bytes(&first),
+            bytes: sizing::body_bytes(&first),
             due: vec![first],
             skipped: None,
         };
-        let mut events_max = self.events_max(row.1);
-        if events_max == 1 {
+        // Leave half of the remaining unrecorded deliveries to other requests.
+        let mut events_max = self
+            .events_max(row.1)
+            .min(self.queue.unrecorded_capacity().div_ceil(2));
+        if events_max <= 1 || !fits {
             return Ok(Some(batch));
         }
         let rows = query::due::list_after(self.view, self.key, row, self.now, events_max)?;
         if rows.len() < events_max
-            && events_max == self.limits.events_max
+            && self.events_max(row.1) == self.limits.events_max
             && self.delay_if_not_full(row, &rows)?
         {
             return Ok(None);
@@ -165,12 +166,14 @@ impl BatchCollector<'_> {
         Ok(())
     }
 
-    /// Adds a delivery, unless that would exceed the batch's size limit.
+    /// Adds a delivery, unless that would exceed the batch's size limit or its memory.
     fn try_add(&self, batch: &mut DueBatch, due: DueDelivery) -> bool {
-        let bytes = batch.bytes.saturating_add(payload_bytes(&due));
-        let fits = bytes <= self.limits.bytes_max;
+        let bytes = batch.bytes.saturating_add(sizing::body_bytes(&due));
+        let memory_bytes =
+            batch.memory_bytes + sizing::loaded_bytes(&due) + self.forecast.sending_bytes(&due);
+        let fits = bytes <= self.limits.bytes_max && memory_bytes <= self.memory_bytes_max;
         if fits {
-            batch.bytes = bytes;
+            (batch.bytes, batch.memory_bytes) = (bytes, memory_bytes);
             batch.due.push(due);
         }
         fits
@@ -239,7 +242,7 @@ impl BatchCollector<'_> {
     /// Adds an event's size to a waiting batch. If the event must be sent before the batch's deadline, moves the
     /// deadline earlier.
     fn add_event_to_partial_batch(&self, partial_batch: &mut PartialBatch, due: &DueDelivery) {
-        partial_batch.bytes = partial_batch.bytes.saturating_add(payload_bytes(due));
+        partial_batch.bytes = partial_batch.bytes.saturating_add(sizing::body_bytes(due));
         let accepted = due.event.accepted;
         let details = &due.event.new.details;
         // A delivery with an ordering key becomes due only after its predecessor. Its wait for a batch is nevertheless
@@ -273,8 +276,4 @@ impl BatchCollector<'_> {
     fn events_max(&self, seq: EventSeq) -> usize {
         self.queue.batch_size_max(self.key, seq, self.limits.events_max)
     }
-}
-
-fn payload_bytes(due: &DueDelivery) -> usize {
-    usize::try_from(due.event.new.payload.plain_bytes).unwrap_or(usize::MAX)
 }

@@ -4,6 +4,7 @@
 //!
 //! Invariant: an attempt starts only while the node holds a lease, and never on a view older than the reported fence.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use metrics::gauge;
@@ -183,7 +184,6 @@ impl DeliveryLoop {
         match event {
             LoopMessage::RequestEnded {
                 queue,
-                slots,
                 result,
                 returned,
                 delivered,
@@ -192,7 +192,7 @@ impl DeliveryLoop {
             } => {
                 timing.overhead += at.elapsed();
                 self.load.record_request(queue.shard, delivered, timing);
-                self.queue.finish_request(queue, slots, result.as_ref(), now);
+                self.queue.finish_request(queue, result.as_ref(), now);
                 for delivery in returned {
                     self.queue.requeue(queue, delivery);
                 }
@@ -325,18 +325,28 @@ impl DeliveryLoop {
                         ..batch
                     },
                 };
+                let forecast = link
+                    .as_ref()
+                    .map(|ready| Arc::clone(&ready.forecast))
+                    .unwrap_or_default();
+                let memory_bytes_max = self.queue.memory.usage().request_bytes_max();
                 let collector = BatchCollector {
                     view,
                     queue: &mut self.queue,
                     node: self.launcher.context.node,
                     key: queue,
-                    limits: batch,
+                    limits: BatchLimits {
+                        events_max: batch.events_max.min(forecast.events_max()),
+                        ..batch
+                    },
+                    forecast: &forecast,
+                    memory_bytes_max,
                     now,
                 };
                 let Some(batch) = collector.collect(row, *due)? else {
                     return Ok(());
                 };
-                let slots = batch.concurrency_slot_count();
+                let memory = self.queue.memory.reserve(queue, batch.memory_bytes);
                 let due = batch.due;
                 let spec = due.first().map(|due| &due.destination.spec);
                 // The retry window keeps running while a destination fails. A delivery whose window has ended is
@@ -356,8 +366,7 @@ impl DeliveryLoop {
                     self.queue
                         .record_sent(queue, due.len(), PacingLimits::from_spec(spec), now);
                 }
-                self.queue
-                    .mark_started(queue, &batch.rows, concurrency, slots, now);
+                self.queue.mark_started(queue, &batch.rows, concurrency, now);
                 self.queue.mark_followers_started(queue, &batch.followers, now);
                 if let Some(row) = batch.skipped {
                     self.queue.rewind_to(queue, row, now);
@@ -384,7 +393,7 @@ impl DeliveryLoop {
                     Duration::ZERO
                 };
                 self.launcher
-                    .launch(job, slots, view.applied_index(), late, self.idle_at);
+                    .launch(job, memory, view.applied_index(), late, self.idle_at);
             }
             DueRowStatus::Gone => self.queue.mark_skipped(queue, now),
             DueRowStatus::Held => self.queue.hold_destination(queue, row),

@@ -15,11 +15,13 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio_util::sync::CancellationToken;
 
 use crate::delivery::attempt::{self, AttemptBatch, AttemptContext};
+use crate::delivery::budget::Reservation;
 use crate::delivery::fence::FenceTracker;
 use crate::delivery::load::RequestTiming;
 use crate::delivery::message::{DeliveryToRequeue, LoopMessage};
 use crate::delivery::recorder::{CompletedAttempt, RecorderHandle};
 use crate::delivery::request_result::RequestResult;
+use crate::delivery::sizing;
 
 /// The shared handles that are needed to send a request to a destination and record its attempts.
 pub(crate) struct AttemptLauncher {
@@ -35,13 +37,13 @@ impl AttemptLauncher {
     /// Spawns a task that sends one request.
     ///
     /// - `view_index` is the log index of the view from which the request was scheduled.
-    /// - `slots` is the number of the node's concurrency slots that the request uses.
+    /// - `memory` is reserved for the request's expected size.
     /// - `late` is how long the request's first delivery has been due.
     /// - Any delay after `startable_since` counts as time spent waiting for this node's threads.
     pub(crate) fn launch(
         &self,
         job: AttemptBatch,
-        slots: usize,
+        mut memory: Reservation,
         view_index: LogIndex,
         late: Duration,
         startable_since: Instant,
@@ -51,7 +53,6 @@ impl AttemptLauncher {
         let mut guard = RequestEndGuard {
             messages: self.messages.clone(),
             queue,
-            slots,
             result: None,
             returned: Vec::new(),
             delivered: 0,
@@ -69,7 +70,11 @@ impl AttemptLauncher {
             let started_at = Instant::now();
             guard.timing.overhead = started_at.saturating_duration_since(startable_since);
             tokio::select! {
-                (attempts, returned) = attempt::run_attempts(&context, job, fence_guard) => {
+                (attempts, returned) = attempt::run_attempts(&context, job, fence_guard, &mut memory) => {
+                    let results = attempts.iter().filter_map(|attempt| attempt.transformed.as_ref());
+                    let result_bytes: usize = results.map(sizing::recording_bytes).sum();
+                    memory.shrink_to(result_bytes);
+                    let memory = (result_bytes > 0).then(|| Arc::new(memory));
                     guard.returned = returned;
                     guard.result = RequestResult::from_attempts(&attempts);
                     guard.delivered = attempts.iter().filter(|attempt| attempt.outcome == Outcome::Delivered).count();
@@ -80,7 +85,9 @@ impl AttemptLauncher {
                     // Recording is urgent if it unblocks the next event of an ordering key, or disables the
                     // destination.
                     let is_urgent = is_ordered || attempts.iter().any(disables_destination);
-                    let attempts = attempts.into_iter().map(|attempt| CompletedAttempt { queue, kind, attempt });
+                    let attempts = attempts.into_iter().map(|attempt| {
+                        CompletedAttempt { queue, kind, attempt, _memory: memory.clone() }
+                    });
                     recorder.record(attempts.collect(), if is_urgent { ProposalUrgency::Now } else { ProposalUrgency::CanWait });
                 }
                 // The attempt is abandoned, and the shard's next owner will repeat it.
@@ -98,7 +105,6 @@ fn disables_destination(attempt: &Attempt) -> bool {
 struct RequestEndGuard {
     messages: UnboundedSender<LoopMessage>,
     queue: QueueKey,
-    slots: usize,
     result: Option<RequestResult>,
     // The deliveries to requeue. The list is empty after a panic, because starting the same deliveries again on this
     // node could repeat the panic.
@@ -111,7 +117,6 @@ impl Drop for RequestEndGuard {
     fn drop(&mut self) {
         let message = LoopMessage::RequestEnded {
             queue: self.queue,
-            slots: self.slots,
             result: self.result.take(),
             returned: std::mem::take(&mut self.returned),
             delivered: self.delivered,

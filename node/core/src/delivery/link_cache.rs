@@ -16,6 +16,7 @@ use pushrail_model::time::Timestamp;
 use pushrail_raft::replica::Replica;
 
 use crate::delivery::outbound::endpoints::EndpointTable;
+use crate::delivery::sizing::SizeForecast;
 use crate::issuer;
 use crate::keyring::{Keyring, SealError};
 
@@ -44,6 +45,7 @@ struct CachedDestinationClient {
 pub(crate) struct OpenDestinationClient {
     pub(crate) link: Arc<dyn DestinationClient>,
     pub(crate) tenant: TenantId,
+    pub(super) forecast: Arc<SizeForecast>,
 }
 
 /// The result of opening a destination's link.
@@ -113,6 +115,7 @@ impl DestinationClientCache {
         let opened = OpenDestinationClient {
             link,
             tenant: tenant.id,
+            forecast: Arc::new(SizeForecast::from_spec(&spec)),
         };
         let expiries = destination.previous.iter().map(|previous| previous.until);
         let cached = CachedDestinationClient {

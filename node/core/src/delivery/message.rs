@@ -16,8 +16,6 @@ pub(crate) enum LoopMessage {
     /// A request to a destination has ended.
     RequestEnded {
         queue: QueueKey,
-        /// The number of the node's concurrency slots that the request used.
-        slots: usize,
         result: Option<RequestResult>,
         /// Deliveries to start again.
         returned: Vec<DeliveryToRequeue>,

@@ -1,6 +1,8 @@
 //! Builds the content to send for each delivery: the event's payload, the stored output of an earlier transform, or the
 //! output of running the transform now. This is the only place where payloads are decrypted for a destination.
 
+use std::collections::HashMap;
+
 use bytes::Bytes;
 use pushrail_adapters::webhooks::overrides::RequestOverrides;
 use pushrail_machine::query::due::DueDelivery;
@@ -9,8 +11,12 @@ use pushrail_model::payload::TransformResult;
 use pushrail_scripts::{ScriptError, ScriptRunner, TransformOutput};
 
 use crate::delivery::encryption::EventEncryption;
+use crate::delivery::sizing::BatchSizer;
 use crate::keyring::Keyring;
 use crate::transform::{self, TransformedRequest};
+
+/// Other tasks get a turn each time that a batch has prepared this many bytes.
+const TURN_BYTES: usize = 256 * 1024;
 
 /// The content to send for one delivery.
 pub(super) struct OutgoingContent<'a> {
@@ -70,26 +76,68 @@ impl WithholdReason {
 }
 
 /// Whether an attempt of this delivery runs a transform.
-pub(super) fn needs_transform(due: &DueDelivery) -> bool {
+fn needs_transform(due: &DueDelivery) -> bool {
     due.transformed.is_none() && !due.destination.spec.transform.is_empty()
 }
 
-/// Builds the content for each of a destination's deliveries, in order. `withheld` lists, by index, the deliveries that
-/// must not be sent because of a replay's filters.
+/// Builds the content for as many of a destination's deliveries as fit in one request, in order. `withheld` has, by
+/// index, the deliveries that must not be sent because of a replay's filters.
 pub(super) async fn prepare_batch<'a>(
     scripts: &ScriptRunner,
     keyring: &Keyring,
     tenant: &str,
     batch: &'a [DueDelivery],
-    withheld: Vec<(usize, WithholdReason)>,
+    mut withheld: HashMap<usize, WithholdReason>,
+    sizer: &mut BatchSizer<'_>,
 ) -> Vec<Result<OutgoingContent<'a>, WithholdReason>> {
-    let mut prepared: Vec<_> = batch
-        .iter()
-        .map(|due| from_stored_payload(keyring, due))
-        .collect();
-    for (index, reason) in withheld {
-        prepared[index] = Err(reason);
+    let mut prepared = Vec::with_capacity(batch.len());
+    let mut turn_bytes = 0;
+    while let rest @ [next, ..] = &batch[prepared.len()..] {
+        let count = if needs_transform(next) {
+            sizer.reserve_transforms(rest).await
+        } else {
+            1
+        };
+        if count == 0 {
+            break;
+        }
+        let part = &rest[..count];
+        let mut stored = Vec::with_capacity(count);
+        for (due, index) in part.iter().zip(prepared.len()..) {
+            stored.push(
+                withheld
+                    .remove(&index)
+                    .map_or_else(|| from_stored_payload(keyring, due), Err),
+            );
+        }
+        let contents = run_transforms(scripts, tenant, part, stored).await;
+        for (due, content) in part.iter().zip(contents) {
+            if turn_bytes >= TURN_BYTES {
+                turn_bytes = 0;
+                tokio::task::yield_now().await;
+            }
+            if let Ok(content) = &content {
+                if !sizer
+                    .try_add(due, &content.body, content.transformed.as_ref())
+                    .await
+                {
+                    return prepared;
+                }
+                turn_bytes += content.body.len();
+            }
+            prepared.push(content);
+        }
     }
+    prepared
+}
+
+/// Replaces the stored content of each delivery that needs a transform with the transform's output.
+async fn run_transforms<'a>(
+    scripts: &ScriptRunner,
+    tenant: &str,
+    batch: &'a [DueDelivery],
+    mut prepared: Vec<Result<OutgoingContent<'a>, WithholdReason>>,
+) -> Vec<Result<OutgoingContent<'a>, WithholdReason>> {
     let mut indexes = Vec::new();
     let mut events = Vec::new();
     for (index, (due, outgoing)) in batch.iter().zip(&prepared).enumerate() {

@@ -16,6 +16,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::delivery::backlog::{Backlog, PartialBatch, READ_AHEAD_MIN, ScheduleRow};
 use crate::delivery::backlog_states::{BacklogState, BacklogStates};
+use crate::delivery::budget::MemoryBudget;
 use crate::delivery::message::DeliveryToRequeue;
 use crate::delivery::pacing::{Pacer, PacingLimits};
 use crate::delivery::request_result::RequestResult;
@@ -51,7 +52,7 @@ pub(crate) enum QueueStep {
 /// The limits on work in flight.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct QueueLimits {
-    /// The number of concurrency slots on this node. A request uses one slot, or more if it carries a large batch.
+    /// The number of concurrency slots on this node. A request uses one slot.
     pub(crate) in_flight: usize,
     /// The maximum number of deliveries that have started but whose attempts are not yet recorded.
     pub(crate) unrecorded: usize,
@@ -65,6 +66,8 @@ pub(crate) struct DeliveryQueue {
     backlogs: BTreeMap<QueueKey, Backlog>,
     states: BacklogStates,
     in_flight: InFlightSlots,
+    /// The queue only reads the budget. Requests reserve and release its bytes.
+    pub(super) memory: MemoryBudget,
     /// The pacing state of the destinations that have a request in flight, a rate limit or recent failures.
     pacers: HashMap<QueueKey, Pacer>,
     /// The time that was last passed to [`DeliveryQueue::next_step`].
@@ -95,6 +98,7 @@ impl DeliveryQueue {
             backlogs: BTreeMap::new(),
             states: BacklogStates::default(),
             in_flight: InFlightSlots::default(),
+            memory: MemoryBudget::new(),
             pacers: HashMap::new(),
             now: Timestamp::ZERO,
             unrecorded: UnrecordedDeliveries::default(),
@@ -186,10 +190,7 @@ impl DeliveryQueue {
         self.now = now;
         self.wake_due_backlogs(now);
         loop {
-            if self.in_flight.total() >= self.bounds.in_flight || self.is_blocked_on_recorder() {
-                return None;
-            }
-            let queue = self.states.next_ready(&self.in_flight, self.bounds.in_flight)?;
+            let queue = self.next_admitted_destination()?;
             let backlog = self.backlogs.get_mut(&queue)?;
             let Some(row) = backlog.pop_read_ahead_row() else {
                 let (from, requested) = backlog.next_read_start_and_limit();
@@ -204,6 +205,21 @@ impl DeliveryQueue {
             }
             return Some(QueueStep::Start { queue, row });
         }
+    }
+
+    /// Returns the next destination that is within its share of the slots, the memory and the unrecorded deliveries.
+    fn next_admitted_destination(&self) -> Option<QueueKey> {
+        let memory = self.memory.usage();
+        let capacity = self.unrecorded_capacity();
+        if self.in_flight.total() >= self.bounds.in_flight || capacity == 0 || memory.free_bytes() == 0 {
+            return None;
+        }
+        self.states.ready().next_eligible(
+            &self.in_flight,
+            self.bounds.in_flight,
+            |tenant| self.unrecorded.count_of_tenant(tenant) < capacity && memory.admits_tenant(tenant),
+            |queue| memory.admits_destination(queue),
+        )
     }
 
     /// The earliest time at which [`DeliveryQueue::next_step`] may return a step if nothing else happens.
@@ -229,13 +245,12 @@ impl DeliveryQueue {
     }
 
     /// Notes that a [`QueueStep::Start`] sent all these rows in one request. The destination allows `concurrency`
-    /// requests at a time, and this request uses `slots` of the node's concurrency slots.
+    /// requests at a time.
     pub(crate) fn mark_started(
         &mut self,
         queue: QueueKey,
         rows: &[ScheduleRow],
         concurrency: usize,
-        slots: usize,
         now: Timestamp,
     ) {
         for row in rows {
@@ -246,7 +261,7 @@ impl DeliveryQueue {
             backlog.advance_past(*last);
             self.read_ahead_total += backlog.read_ahead_len();
         }
-        self.in_flight.add(queue, concurrency, slots);
+        self.in_flight.add(queue, concurrency);
         self.states.mark_served(queue);
         self.update_backlog_state(queue, Some(now));
     }
@@ -279,14 +294,17 @@ impl DeliveryQueue {
         self.backlogs.get_mut(&queue)?.take_partial_batch(first)
     }
 
-    /// Returns the size of the largest batch that this delivery may be part of. Three things limit the size: the
-    /// destination's batch limit (`batch`), earlier rejections of batches that contained the delivery, and how many
-    /// more unrecorded deliveries are allowed.
+    /// Returns the size of the largest batch that this delivery may be part of. This is the destination's limit
+    /// (`batch`), unless earlier batches that contained the delivery were rejected.
     pub(crate) fn batch_size_max(&self, queue: QueueKey, seq: EventSeq, batch: usize) -> usize {
         let rejected = self.rejected.get(&(queue, seq));
         let narrowed = rejected.and_then(|rejected| rejected.batch_max).unwrap_or(batch);
-        let capacity = self.bounds.unrecorded.saturating_sub(self.unrecorded.count());
-        narrowed.min(batch).min(capacity).max(1)
+        narrowed.min(batch).max(1)
+    }
+
+    /// Returns how many more unrecorded deliveries are allowed.
+    pub(crate) fn unrecorded_capacity(&self) -> usize {
+        self.bounds.unrecorded.saturating_sub(self.unrecorded.count())
     }
 
     /// Returns the rejections of the batches that contained this delivery, to be recorded with its next attempt.
@@ -386,16 +404,10 @@ impl DeliveryQueue {
             .record_sent(events, limits, now);
     }
 
-    /// Notes the end of a request, which frees its concurrency slots. Its deliveries stay unrecorded until
+    /// Notes the end of a request, which frees its concurrency slot. Its deliveries stay unrecorded until
     /// [`DeliveryQueue::mark_recorded`].
-    pub(crate) fn finish_request(
-        &mut self,
-        queue: QueueKey,
-        slots: usize,
-        result: Option<&RequestResult>,
-        now: Timestamp,
-    ) {
-        self.in_flight.remove(queue, slots);
+    pub(crate) fn finish_request(&mut self, queue: QueueKey, result: Option<&RequestResult>, now: Timestamp) {
+        self.in_flight.remove(queue);
         if let Some(pacer) = self.pacers.get_mut(&queue) {
             pacer.record_result(result);
             if pacer.is_idle(now) && self.in_flight.used_by_destination(queue) == 0 {
@@ -458,9 +470,9 @@ impl DeliveryQueue {
             .any(|hanging| hanging == queue)
     }
 
-    /// Whether the limit on unrecorded deliveries is reached, so that no more deliveries may start.
+    /// Whether a ready destination may be waiting because its tenant has its full share of unrecorded deliveries.
     pub(crate) fn is_blocked_on_recorder(&self) -> bool {
-        self.unrecorded.count() >= self.bounds.unrecorded
+        self.unrecorded.count() >= self.unrecorded_capacity() && !self.states.ready().is_empty()
     }
 
     /// The total number of unrecorded deliveries.

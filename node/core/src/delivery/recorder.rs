@@ -6,6 +6,7 @@
 //! its outcome is applied. `delivery.unrecorded_max` limits the number of unrecorded deliveries.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::counter;
@@ -26,6 +27,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tracing::{debug, warn};
 
+use crate::delivery::budget::Reservation;
 use crate::metrics::{DELIVERIES_TOTAL, RETRIES_SCHEDULED_TOTAL};
 
 /// The approximate size of an attempt's fixed fields in a command.
@@ -49,6 +51,8 @@ pub(crate) struct CompletedAttempt {
     pub(crate) queue: QueueKey,
     pub(crate) kind: &'static str,
     pub(crate) attempt: Attempt,
+    /// Keeps the memory of the request's transform results reserved until they are in the log.
+    pub(crate) _memory: Option<Arc<Reservation>>,
 }
 
 /// The deliveries whose attempts this node has applied.

@@ -12,9 +12,9 @@ use pushrail_model::ids::TenantNo;
 use pushrail_model::shard::Partition;
 
 /// Identifies a tenant by its partition and number, as the keys in the store do.
-type TenantKey = (Partition, TenantNo);
+pub(crate) type TenantKey = (Partition, TenantNo);
 
-fn tenant_key(queue: QueueKey) -> TenantKey {
+pub(crate) fn tenant_key(queue: QueueKey) -> TenantKey {
     (queue.shard.partition(), queue.tenant)
 }
 
@@ -33,10 +33,10 @@ struct DestinationSlots {
 }
 
 impl InFlightSlots {
-    /// Counts a new request that uses `slots` slots. Its destination allows `concurrency` requests at a time.
-    pub(crate) fn add(&mut self, queue: QueueKey, concurrency: usize, slots: usize) {
-        self.total += slots;
-        *self.tenants.entry(tenant_key(queue)).or_default() += slots;
+    /// Counts a new request. Its destination allows `concurrency` requests at a time.
+    pub(crate) fn add(&mut self, queue: QueueKey, concurrency: usize) {
+        self.total += 1;
+        *self.tenants.entry(tenant_key(queue)).or_default() += 1;
         let destination = self.destinations.entry(queue).or_insert(DestinationSlots {
             in_flight: 0,
             concurrency,
@@ -45,12 +45,12 @@ impl InFlightSlots {
         destination.concurrency = concurrency;
     }
 
-    /// Frees the slots of a request that has ended.
-    pub(crate) fn remove(&mut self, queue: QueueKey, slots: usize) {
+    /// Frees the slot of a request that has ended.
+    pub(crate) fn remove(&mut self, queue: QueueKey) {
         let tenant = tenant_key(queue);
-        self.total -= slots;
+        self.total -= 1;
         if let Some(in_flight) = self.tenants.get_mut(&tenant) {
-            *in_flight -= slots;
+            *in_flight -= 1;
             if *in_flight == 0 {
                 self.tenants.remove(&tenant);
             }
@@ -116,21 +116,34 @@ impl RoundRobin {
     }
 
     /// Returns the next destination in round-robin order that may start a request. `slots` is the node's concurrency
-    /// limit.
-    pub(crate) fn next_eligible(&self, in_flight: &InFlightSlots, slots: usize) -> Option<QueueKey> {
+    /// limit, and the two functions apply the shares of other resources.
+    pub(crate) fn next_eligible(
+        &self,
+        in_flight: &InFlightSlots,
+        slots: usize,
+        admits_tenant: impl Fn(TenantKey) -> bool,
+        admits_destination: impl Fn(QueueKey) -> bool,
+    ) -> Option<QueueKey> {
         let free = slots.saturating_sub(in_flight.total());
-        // This search is short. A tenant is skipped only if it uses at least as many slots as the node has free, and
-        // only a few tenants can be using that many at the same time.
+        // This search is short. A tenant is skipped only if it uses at least as much as the node has free, and
+        // only a few tenants can be using that much at the same time.
         self.order
             .iter()
-            .filter(|tenant| in_flight.used_by_tenant(**tenant) < free)
+            .filter(|tenant| in_flight.used_by_tenant(**tenant) < free && admits_tenant(**tenant))
             .find_map(|tenant| {
                 let remaining = free - in_flight.used_by_tenant(*tenant);
                 let mut destinations = self.tenants.get(tenant)?.iter();
                 destinations
-                    .find(|queue| in_flight.used_by_destination(**queue) < remaining)
+                    .find(|queue| {
+                        in_flight.used_by_destination(**queue) < remaining && admits_destination(**queue)
+                    })
                     .copied()
             })
+    }
+
+    /// Whether no destination is ready.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.order.is_empty()
     }
 
     /// Moves a destination and its tenant to the end of the round-robin order.

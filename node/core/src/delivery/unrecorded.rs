@@ -7,6 +7,8 @@ use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::{Span, Timestamp};
 
+use crate::delivery::round_robin::{TenantKey, tenant_key};
+
 /// An attempt that takes longer than this counts as hanging. A shard's handover to another node waits for the shard's
 /// attempts. Most attempts are much faster than this, so the handover is usually quick. A hanging attempt can delay the
 /// handover until the attempt times out, so this node keeps delivering to the shard's other destinations in the
@@ -25,11 +27,12 @@ pub(crate) struct UnrecordedDelivery {
     pub(crate) seen_again: Option<Timestamp>,
 }
 
-/// All unrecorded deliveries, counted by shard.
+/// All unrecorded deliveries, counted by shard and by tenant.
 #[derive(Debug, Default)]
 pub(crate) struct UnrecordedDeliveries {
     all: HashMap<(QueueKey, EventSeq), UnrecordedDelivery>,
     count_by_shard: HashMap<ShardId, usize>,
+    count_by_tenant: HashMap<TenantKey, usize>,
     // The deliveries in `all`, sorted by shard and start time.
     by_age: BTreeSet<(ShardId, Timestamp, QueueKey, EventSeq)>,
 }
@@ -46,7 +49,10 @@ impl UnrecordedDeliveries {
             Some(before) => {
                 self.by_age.remove(&(queue.shard, before.started, queue, seq));
             }
-            None => *self.count_by_shard.entry(queue.shard).or_default() += 1,
+            None => {
+                *self.count_by_shard.entry(queue.shard).or_default() += 1;
+                *self.count_by_tenant.entry(tenant_key(queue)).or_default() += 1;
+            }
         }
         self.by_age.insert((queue.shard, now, queue, seq));
     }
@@ -103,12 +109,23 @@ impl UnrecordedDeliveries {
                 self.count_by_shard.remove(&queue.shard);
             }
         }
+        if let Some(count) = self.count_by_tenant.get_mut(&tenant_key(queue)) {
+            *count -= 1;
+            if *count == 0 {
+                self.count_by_tenant.remove(&tenant_key(queue));
+            }
+        }
         Some(delivery)
     }
 
     /// The total number of unrecorded deliveries.
     pub(crate) fn count(&self) -> usize {
         self.all.len()
+    }
+
+    /// The number of one tenant's unrecorded deliveries.
+    pub(crate) fn count_of_tenant(&self, tenant: TenantKey) -> usize {
+        self.count_by_tenant.get(&tenant).copied().unwrap_or(0)
     }
 
     /// The number of unrecorded deliveries in one shard.

@@ -90,8 +90,7 @@ impl QueueHarness {
                     self.queue.mark_skipped(queue, self.now);
                 }
                 Some(QueueStep::Start { queue, row }) => {
-                    self.queue
-                        .mark_started(queue, &[row], self.concurrency, 1, self.now);
+                    self.queue.mark_started(queue, &[row], self.concurrency, self.now);
                     started.push((queue, row));
                 }
             }
@@ -100,7 +99,7 @@ impl QueueHarness {
     }
 
     fn end_request(&mut self, queue: QueueKey) {
-        self.queue.finish_request(queue, 1, None, self.now);
+        self.queue.finish_request(queue, None, self.now);
     }
 
     fn record_attempt(&mut self, queue: QueueKey, row: ScheduleRow) {

@@ -18,6 +18,7 @@ fn completed_attempt(index: u64, excerpt_bytes: usize) -> CompletedAttempt {
     CompletedAttempt {
         queue,
         kind: "webhook",
+        _memory: None,
         attempt: Attempt {
             exchange: None,
             rejections: Vec::new(),

@@ -60,7 +60,7 @@ fn batched_rows_start_once_in_one_request() {
             }
             QueueStep::Start { queue, row } => {
                 assert_eq!(row, rows[0]);
-                harness.queue.mark_started(queue, &rows[..30], 1, 3, harness.now);
+                harness.queue.mark_started(queue, &rows[..30], 1, harness.now);
             }
         }
     }
@@ -69,10 +69,10 @@ fn batched_rows_start_once_in_one_request() {
             harness.queue.concurrency_slots_in_use(),
             harness.queue.unrecorded_count()
         ),
-        (3, 30)
+        (1, 30)
     );
 
-    harness.queue.finish_request(queue, 3, None, harness.now);
+    harness.queue.finish_request(queue, None, harness.now);
     for row in &rows[..30] {
         harness.record_attempt(queue, *row);
     }
@@ -88,7 +88,7 @@ fn rejection_shrinks_batch_until_recorded() {
     harness.start_up_to(1);
     let seq = row(900, 1).1;
 
-    harness.queue.finish_request(queue, 1, None, harness.now);
+    harness.queue.finish_request(queue, None, harness.now);
     let rejection = BatchRejection {
         first: seq,
         destination_index: 0,

@@ -131,7 +131,7 @@ fn unsent_delivery_is_requeued() {
     harness.publish(queue, [row(900, 1)]);
     harness.start_up_to(9);
 
-    harness.queue.finish_request(queue, 1, None, harness.now);
+    harness.queue.finish_request(queue, None, harness.now);
     harness.queue.requeue(queue, unsent_delivery(row(900, 1).1));
 
     assert_eq!(harness.queue.concurrency_slots_in_use(), 0);
@@ -162,9 +162,9 @@ fn dropped_shard_stops_but_tracks_unrecorded() {
 }
 
 #[test]
-fn unrecorded_limit_blocks_new_starts() {
+fn tenant_gets_half_of_unrecorded_limit() {
     let mut harness = QueueHarness::new(64, 16);
-    harness.queue.bounds.unrecorded = 3;
+    harness.queue.bounds.unrecorded = 6;
     let queue = queue_key(0, 1, 1);
     harness.publish(queue, (0..5).map(|index| row(900, index)));
 
@@ -177,6 +177,34 @@ fn unrecorded_limit_blocks_new_starts() {
 
     harness.record_attempt(queue, first[0].1);
     assert_eq!(harness.start_up_to(9).len(), 1);
+    assert!(harness.queue.is_blocked_on_recorder());
+    for tenant in 2..9 {
+        harness.publish(queue_key(0, tenant, 1), [row(900, 9)]);
+    }
+    assert_eq!(harness.start_up_to(9).len(), 3, "the others share the rest");
+}
+
+#[test]
+fn memory_share_holds_back_only_its_holder() {
+    let mut harness = QueueHarness::new(64, 16);
+    let [large, sibling, other] =
+        [(1, 1), (1, 2), (2, 1)].map(|(tenant, number)| queue_key(0, tenant, number));
+    let budget = harness.queue.memory.clone();
+    let tenth = budget.usage().free_bytes() / 10;
+    let mut reservation = budget.reserve(large, 5 * tenth);
+    for queue in [large, sibling, other] {
+        harness.publish(queue, [row(900, 1)]);
+    }
+
+    let started = [5, 4, 3].map(|tenths| {
+        reservation.shrink_to(tenths * tenth);
+        harness.start_up_to(9)
+    });
+
+    assert_eq!(
+        started,
+        [other, sibling, large].map(|queue| vec![(queue, row(900, 1))])
+    );
 }
 
 #[test]

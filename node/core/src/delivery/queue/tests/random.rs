@@ -36,7 +36,7 @@ proptest::proptest! {
                     done += 1;
                 },
                 6 => if let Some((queue, row)) = under_way.pop() {
-                    world.queue.finish_request(queue, 1, None, world.now);
+                    world.queue.finish_request(queue, None, world.now);
                     world.queue.requeue(queue, unsent_delivery(row.1));
                 },
                 _ => world.queue.resume_destination(queue),

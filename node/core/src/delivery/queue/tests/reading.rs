@@ -133,7 +133,7 @@ fn finished_rows_are_never_rescanned() {
                     harness.queue.add_read_rows(queue, &rows, limit, harness.now);
                 }
                 QueueStep::Start { queue, row } => {
-                    harness.queue.mark_started(queue, &[row], 16, 1, harness.now);
+                    harness.queue.mark_started(queue, &[row], 16, harness.now);
                     harness.end_and_record(queue, row);
                     lowest = row.0;
                 }
