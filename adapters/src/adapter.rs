@@ -26,6 +26,11 @@ pub const ALREADY_EXISTED_DETAIL: &str = "existed, content not compared";
 /// The prefix of a test event's id, whose rest is random. No real event's id has this prefix.
 pub const TEST_ID_PREFIX: &str = "test_";
 
+/// The error codes with which adapters themselves reject an event, without sending it.
+pub(crate) const EMPTY_BODY: &str = "empty body";
+pub(crate) const EVENT_TOO_LARGE: &str = "event too large";
+pub(crate) const NO_UPSERT_KEY: &str = "NoUpsertKey";
+
 /// A destination type. Each type has one static instance, which is listed in [`crate::registry`].
 pub trait Adapter: Send + Sync {
     /// Returns the type's description: its fields, batch limits and rules.
@@ -89,7 +94,7 @@ pub trait DestinationClient: Send + Sync {
     }
 
     /// Returns the time that a request may take in addition to the time limits of [`OutboundNetwork`], to allow for
-    /// a destination's own timeout, or for waiting for a driver process.
+    /// a destination's own timeout, for encoding, or for waiting for a driver process.
     fn extra_timeout(&self) -> Duration {
         Duration::ZERO
     }
@@ -182,6 +187,26 @@ impl SendResult {
         shown.unwrap_or_default()
     }
 
+    /// Whether the adapter tried to send the event. A failed lookup or connection counts as a try. For a batch, call
+    /// this on the result of [`SendResult::for_event_at_index`].
+    pub fn was_sent(&self) -> bool {
+        if let Some(SendFault::Code(code) | SendFault::EventCode(code)) = &self.fault {
+            return self.observed.status.is_some()
+                || ![EMPTY_BODY, EVENT_TOO_LARGE, NO_UPSERT_KEY].contains(&code.as_str());
+        }
+        !matches!(
+            self.fault,
+            Some(
+                SendFault::Expired
+                    | SendFault::Unsendable
+                    | SendFault::AddressRefused
+                    | SendFault::Unopened
+                    | SendFault::NoToken
+                    | SendFault::DriverNotStarted
+            )
+        )
+    }
+
     /// Creates the reply for a request that failed without a response.
     pub fn from_fault(fault: SendFault, detail: &str) -> Self {
         Self {
@@ -240,6 +265,8 @@ pub enum SendFault {
     Expired,
     /// The destination type cannot represent the event in a request.
     Unsendable,
+    /// The server could not convert a field of the event. The rules treat this like `Unsendable`.
+    FieldRejected,
     /// The address guard rejected every address of the target.
     AddressRefused,
     /// The target's name could not be resolved.
@@ -260,6 +287,8 @@ pub enum SendFault {
     NoToken,
     /// The adapter panicked.
     Panicked,
+    /// This node could not start a driver process.
+    DriverNotStarted,
     /// The driver process crashed or hung while it served only this destination.
     Crashed,
     /// The request was interrupted, for example because another destination crashed the driver process that they share.

@@ -337,7 +337,7 @@ impl RuleCondition {
                     .is_some_and(|status| (from..=to).contains(&status))
             }
             Self::Done => fault.is_none() && reply.observed.status.is_none(),
-            Self::Unsendable => fault == Some(&SendFault::Unsendable),
+            Self::Unsendable => matches!(fault, Some(SendFault::Unsendable | SendFault::FieldRejected)),
             Self::AddressRefused => fault == Some(&SendFault::AddressRefused),
             Self::Dns => fault == Some(&SendFault::Dns),
             Self::Connect => fault == Some(&SendFault::Connect),
@@ -348,7 +348,7 @@ impl RuleCondition {
             Self::Expired => fault == Some(&SendFault::Expired),
             Self::Unopened => fault == Some(&SendFault::Unopened),
             Self::NoToken => fault == Some(&SendFault::NoToken),
-            Self::Panicked => fault == Some(&SendFault::Panicked),
+            Self::Panicked => matches!(fault, Some(SendFault::Panicked | SendFault::DriverNotStarted)),
             Self::Crashed => matches!(fault, Some(SendFault::Crashed | SendFault::Interrupted)),
             Self::Otherwise => true,
         }

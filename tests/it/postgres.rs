@@ -102,6 +102,36 @@ async fn rejected_value_fails_only_its_own_row() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn unconvertible_events_are_not_shown_as_requests() {
+    let server = PostgresServer::start().await;
+    server.query(
+        "CREATE DOMAIN positive int CHECK (VALUE > 0); \
+         CREATE TABLE t (id text PRIMARY KEY, n positive); GRANT ALL ON t TO pushrail",
+    );
+    let cluster = Cluster::start_three_nodes().await;
+    let api = cluster.api(1);
+    let settings = format!(
+        r#"{{"url":"{}","table":"t","columns":{{"id":"id","n":"payload.n"}}}}"#,
+        server.url("?sslmode=disable")
+    );
+    create_table_destination(&api, "postgres", settings, CREDENTIAL).await;
+
+    // Only the server can reject the last value.
+    let payloads = ["[]", "NaN", "1", "0"].map(|value| format!(r#"{{"n":{value}}}"#));
+    let published = publish_payloads(&api, payloads).await;
+
+    assert_eq!(wait_for_final_counts(&api).await, (1, 3));
+    let unsent = &published[..2];
+    for attempt in list_attempts(&api).await {
+        assert_eq!(attempt.not_sent, unsent.contains(&attempt.event), "{attempt:?}");
+        assert!(!attempt.not_sent || (attempt.refusals.is_empty() && attempt.exchange.is_none()));
+    }
+    for letter in api.list_dead_letters("acme", "rows").await.unwrap() {
+        assert_eq!(letter.not_sent, unsent.contains(&letter.event), "{letter:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn event_types_can_use_separate_tables() {
     let server = PostgresServer::start().await;
     for table in ["on_order_paid", "on_order_sent"] {

@@ -94,7 +94,7 @@ const RULES: &[OutcomeRule] = &[rule_without_effect(
     OutcomeClass::Permanent(Cause::TooLarge),
     "the event exceeds Segment's limit of 32 KiB",
 )];
-const TOO_LARGE: &str = "event too large";
+const TOO_LARGE: &str = crate::adapter::EVENT_TOO_LARGE;
 
 impl Adapter for Segment {
     fn spec(&self) -> &'static AdapterSpec {

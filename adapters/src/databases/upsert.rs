@@ -28,7 +28,7 @@ mod tests;
 pub(super) const EVENT_ID_PREFIX: &str = "evt_";
 /// The code for a table or collection that lacks a unique index on the key.
 pub(super) const NO_INDEX: &str = "NoUniqueIndex";
-const NO_KEY: &str = "NoUpsertKey";
+const NO_KEY: &str = crate::adapter::NO_UPSERT_KEY;
 const LATER_FAILED: &str = "LaterEventFailed";
 /// The detail of an event that counts as delivered because its row has a later event.
 pub(super) const SUPERSEDED: &str = "superseded by a later event with the same key";

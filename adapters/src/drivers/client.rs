@@ -267,5 +267,5 @@ fn interrupted_result() -> SendResult {
 
 fn not_started_result(reason: &str) -> SendResult {
     let detail = format!("this node could not start its driver process: {reason}");
-    SendResult::from_fault(SendFault::Panicked, &detail)
+    SendResult::from_fault(SendFault::DriverNotStarted, &detail)
 }

@@ -82,7 +82,7 @@ pub struct Attempt {
     pub node: NodeId,
     /// When the attempt started, according to the sending node's estimate of the cluster time.
     pub start: Timestamp,
-    /// The duration of the attempt.
+    /// The duration of the request, or zero if none was tried.
     pub duration: Span,
     /// Whether the attempt succeeded or failed.
     pub outcome: Outcome,
@@ -101,8 +101,8 @@ pub struct Attempt {
     /// The transform's result, if this attempt ran the transform. It is stored once, separately from the attempt
     /// record.
     pub transformed: Option<TransformResult>,
-    /// The configuration that the request was built from. `None` if nothing was sent, or if the attempt predates data
-    /// format 3.
+    /// The configuration that the request was built from. `None` if the event did not reach the adapter, or if the
+    /// attempt predates data format 3.
     pub sent: Option<RequestProvenance>,
 }
 
@@ -116,12 +116,12 @@ impl Attempt {
     }
 
     /// Whether the node tried to send the event. It does not if the time for the delivery is over, a script fails, or
-    /// it cannot prepare the request. Records from before data format 3 lack `sent`, so the cause decides.
+    /// it cannot prepare the request. The same is true if the event cannot be converted or the address is blocked.
     pub fn was_sent(&self) -> bool {
         match self.cause() {
             Some(Cause::Expired | Cause::Script) => false,
-            Some(Cause::Unknown) => self.sent.is_some() || self.duration > Span::ZERO,
-            _ => true,
+            Some(_) => self.duration > Span::ZERO,
+            None => true,
         }
     }
 

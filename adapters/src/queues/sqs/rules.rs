@@ -8,7 +8,7 @@ use crate::auth::aws;
 use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, RuleEffect, rule_without_effect};
 
 /// The payload is empty, so no request was sent.
-pub(super) const EMPTY: &str = "empty body";
+pub(super) const EMPTY: &str = crate::adapter::EMPTY_BODY;
 /// The code for an `InvalidParameterValue` error whose message says that the body is too long.
 pub(super) const TOO_LONG: &str = "InvalidParameterValue: too long";
 /// The code for a failed entry that SQS reports as its own fault.

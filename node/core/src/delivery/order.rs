@@ -118,7 +118,7 @@ fn requeue_alone_instead_of_dead(
     };
     Some(DeliveryToRequeue {
         batch_max: Some(1),
-        rejection: Some(rejection),
+        rejection: attempt.was_sent().then_some(rejection),
         ..DeliveryToRequeue::new_unsent(seq)
     })
 }

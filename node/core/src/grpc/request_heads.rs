@@ -73,7 +73,7 @@ impl<'v> RequestReconstructor<'v> {
         attempt: &Attempt,
         event: Option<&Event>,
     ) -> Result<Option<RequestHead>, StoreError> {
-        let Some(sent) = attempt.sent else {
+        let Some(sent) = attempt.sent.filter(|_| attempt.was_sent()) else {
             return Ok(None);
         };
         if self.shown_bytes >= SHOWN_BYTES_MAX {

@@ -197,7 +197,30 @@ pub(in crate::grpc) fn dead_letter_to_proto(
         status: dead_letter.status.map(u32::from),
         detail: dead_letter.detail.clone(),
         attempts_made: dead_letter.attempts_made,
-        // Running a script that fails counts as an attempt.
-        not_sent: dead_letter.attempts_made <= u32::from(dead_letter.cause == Cause::Script),
+        not_sent: is_unsent(view, dead_letter)?,
     })
+}
+
+/// Whether a dead letter's run is known to have made no request. Its attempts are read only if necessary.
+fn is_unsent(view: &dyn StoreReader, dead_letter: &dead_letter::DeadLetter) -> Result<bool, StoreError> {
+    // Running a script that fails counts as an attempt.
+    if dead_letter.attempts_made <= u32::from(dead_letter.cause == Cause::Script) {
+        return Ok(true);
+    }
+    if dead_letter.status.is_some() || matches!(dead_letter.cause, Cause::Network | Cause::Timeout) {
+        return Ok(false);
+    }
+    let Some(mut delivery) = delivery::delivery(view, &dead_letter.delivery)? else {
+        return Ok(false);
+    };
+    delivery.marks.retain(|mark| mark.run == dead_letter.run);
+    let is_complete = delivery.marks.iter().any(|mark| mark.number.0 == 1);
+    while is_complete && !delivery.marks.is_empty() {
+        let newest = attempts::list_for_delivery(view, &dead_letter.delivery, &delivery, 1)?.pop();
+        if newest.is_none_or(|record| record.attempt.was_sent() || !record.attempt.rejections.is_empty()) {
+            return Ok(false);
+        }
+        delivery.marks.pop();
+    }
+    Ok(is_complete)
 }
