@@ -12,6 +12,9 @@ use crate::adapter::{DestinationClient, OutgoingEvent, SendFault, SendResult};
 /// How long a request may exceed the adapter's own time limits before it is cancelled. An adapter exceeds its limits
 /// only if it has a bug.
 pub const GRACE: Duration = Duration::from_secs(1);
+/// The minimum duration of an interrupted request. Callers repeat such a request at once, so they would otherwise spin
+/// for as long as a resource is in use.
+const INTERRUPTED_TIME_MIN: Duration = Duration::from_millis(500);
 
 /// Sends these events in one request. A panic of the adapter affects only this request.
 pub async fn send_catching_panics(
@@ -24,9 +27,16 @@ pub async fn send_catching_panics(
         .map(|first| first.event_id.as_str())
         .unwrap_or_default();
     let time_limit = time_limit + link.extra_timeout();
+    let repeat_at = tokio::time::Instant::now() + INTERRUPTED_TIME_MIN;
     let sent = AssertUnwindSafe(link.send(batch)).catch_unwind();
     match tokio::time::timeout(time_limit, sent).await {
-        Ok(Ok(reply)) => reply,
+        Ok(Ok(reply)) => {
+            let interrupted = Some(SendFault::Interrupted);
+            if reply.fault == interrupted || reply.events.iter().any(|event| event.fault == interrupted) {
+                tokio::time::sleep_until(repeat_at).await;
+            }
+            reply
+        }
         Ok(Err(_)) => {
             error!(%event, "adapter panicked");
             SendResult::for_panic()

@@ -7,7 +7,7 @@ use std::io;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,6 +15,7 @@ use prost::Message as _;
 use pushrail_model::time::Span;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{ChildStderr, ChildStdin, ChildStdout, Command};
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -37,6 +38,8 @@ pub const WORKER_ARGUMENT: &str = "run-drivers";
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How much of the end of a child's standard error is kept to explain its exit.
 const STDERR_BYTES_MAX: usize = 512;
+/// The number of threads that serve the children. A child has only one thread for its drivers, so a few are enough.
+const IO_THREADS: usize = 2;
 const INVALID_MESSAGE: &str = "it sent an invalid message";
 
 /// Why a child no longer runs.
@@ -86,6 +89,7 @@ impl DriverProcess {
         memory_bytes_max: u64,
         on_exit: impl FnOnce(&ExitReason, Vec<DestinationKey>) + Send + 'static,
     ) -> io::Result<Arc<Self>> {
+        let _entered = io_runtime()?.enter();
         let process = Command::new(program)
             .arg0("pushrail")
             .args([WORKER_ARGUMENT, &memory_bytes_max.to_string()])
@@ -181,6 +185,7 @@ impl DriverSession {
             drop(shared.kill.try_send(INVALID_MESSAGE.to_owned()));
             return Err(ExitReason::Crashed(INVALID_MESSAGE.to_owned()));
         };
+        self.relay.verify_interruption(&mut reply, started_at.into());
         self.relay.add_connection_details(&mut reply);
         reply.duration = Span::from_duration(started_at.elapsed());
         Ok(reply)
@@ -256,6 +261,24 @@ impl ProcessState {
         self.last_id += 1;
         self.last_id
     }
+}
+
+/// Returns the runtime for the children's pipes and connections. They move a batch in many small pieces. On the
+/// caller's runtime, each piece would wait for all other attempts, and the wait would count as the server's time.
+fn io_runtime() -> io::Result<&'static Runtime> {
+    static RUNTIME: OnceLock<Runtime> = OnceLock::new();
+    if let Some(runtime) = RUNTIME.get() {
+        return Ok(runtime);
+    }
+    let built = Builder::new_multi_thread()
+        .worker_threads(IO_THREADS)
+        .thread_name("drivers")
+        .enable_all()
+        .build()?;
+    if let Err(duplicate) = RUNTIME.set(built) {
+        duplicate.shutdown_background();
+    }
+    Ok(RUNTIME.wait())
 }
 
 /// Exchanges messages with the child until it exits or must be killed.

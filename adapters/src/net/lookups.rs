@@ -1,65 +1,83 @@
-//! Looks up host names with the system resolver, which can block a thread for ten seconds or more if the name servers
-//! do not respond.
+//! Looks up host names with the system resolver, which blocks a thread for ten seconds or more if the name servers do
+//! not respond, and cannot be cancelled.
 //!
-//! Invariant: each name has at most one lookup in progress, and the total number of lookups is limited. Neither a DNS
-//! zone with many names nor names that resolve slowly can delay the lookups of other names.
+//! Invariant: each name has at most one lookup in progress, which any tenant can join. It counts towards the share of
+//! the tenant that started it until the system resolver returns, even if no caller is waiting any more.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, ToSocketAddrs};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use std::time::{Duration, Instant};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
-use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, watch};
+use pushrail_model::ids::TenantNo;
+use pushrail_model::shard::Partition;
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, timeout_at};
 
-/// The limits for concurrent DNS lookups. Names whose last lookup was slow use the smaller limit, and all other names
-/// use the larger one. The total is only 64, because each lookup occupies one of the runtime's few hundred blocking
-/// threads, which the node also needs to read its stored state.
-const FAST_LOOKUPS_MAX: usize = 48;
-const SLOW_LOOKUPS_MAX: usize = 16;
-/// The maximum number of concurrent lookups in one zone, which here means the last two labels of a name. Without this
-/// limit, a zone's owner could use up `FAST_LOOKUPS_MAX` with new names that are not yet known to be slow. Unrelated
-/// domains under a suffix such as `co.uk` share this limit, but a name that is known to be slow does not count against
-/// it.
-const ZONE_LOOKUPS_MAX: usize = 12;
+use crate::net::guard::BlockedAddress;
+use crate::net::shortage::Shortage;
+
+/// The maximum number of concurrent lookups. Each has its own thread and a few sockets. The runtime's blocking threads
+/// are not used, because the node needs them to read its stored state.
+const LOOKUPS_MAX: usize = 256;
+/// A tenant can start a lookup while it has less than this fraction of the free capacity, so shares shrink as more
+/// tenants' lookups hang. A tenant that is alone gets 29 lookups.
+const SHARE_DIVISOR: usize = 8;
 /// A lookup that takes longer than this is slow. A working resolver responds faster, even for names that do not exist.
 const SLOW_AFTER: Duration = Duration::from_secs(1);
-/// How long a slow name is remembered. This is short, because name servers recover and one slow lookup may be an
-/// outlier.
-const SLOW_NAME_TTL: Duration = Duration::from_secs(120);
-/// The maximum number of slow names that are remembered. They use at most a megabyte, because a name has up to 255
+/// How long a slow lookup is remembered. RFC 2308, section 7, allows at most five minutes for failed name servers.
+const SLOW_NAME_TTL: Duration = Duration::from_secs(300);
+/// The maximum number of slow names that are remembered. They use about a megabyte, because a name has up to 255
 /// bytes. A name that is forgotten no longer counts as slow.
 const SLOW_NAMES_MAX: usize = 4096;
 
 /// The addresses of a name, or the error.
-pub(crate) type LookupResult = Result<Arc<[IpAddr]>, Arc<str>>;
+pub(crate) type LookupResult = Result<Arc<[IpAddr]>, ResolveError>;
+
+/// No allowed address was found for a host.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum ResolveError {
+    /// The guard refused all addresses.
+    #[error(transparent)]
+    Blocked(#[from] BlockedAddress),
+    /// The name could not be resolved.
+    #[error("{0}")]
+    Unresolved(Arc<str>),
+    /// The name was not looked up.
+    #[error(transparent)]
+    Busy(Shortage),
+}
 
 /// Looks names up. Clones share the limits.
 #[derive(Clone)]
-pub(crate) struct LimitedDnsResolver(Arc<ResolverInner>);
+pub(crate) struct LimitedDnsResolver {
+    inner: Arc<ResolverInner>,
+    /// The tenant whose share applies. Without a tenant, only the total is limited.
+    pub(super) tenant: Option<(Partition, TenantNo)>,
+}
 
 struct ResolverInner {
     resolve: Box<dyn Fn(&str) -> LookupResult + Send + Sync>,
     slow_after: Duration,
-    fast: Arc<Semaphore>,
-    slow: Arc<Semaphore>,
+    lookup_ended: Notify,
     state: Mutex<LookupState>,
 }
 
 #[derive(Default)]
 struct LookupState {
-    in_flight: HashMap<String, watch::Sender<Option<LookupResult>>>,
-    /// The semaphore that limits the lookups in each DNS zone. It exists only while the zone has a lookup in progress.
-    zones: HashMap<String, Weak<Semaphore>>,
-    /// Until when each name counts as slow.
-    slow_names: HashMap<String, Instant>,
+    in_flight: HashMap<String, RunningLookup>,
+    slow_names: HashMap<String, SlowLookup>,
 }
 
-/// The global permit and the zone's permit of one lookup. They are held until the lookup's thread finishes, even if no
-/// caller is waiting any more.
-type LookupPermits = (
-    Result<OwnedSemaphorePermit, AcquireError>,
-    Option<Result<OwnedSemaphorePermit, AcquireError>>,
-);
+struct RunningLookup {
+    tenant: Option<(Partition, TenantNo)>,
+    result: watch::Receiver<Option<LookupResult>>,
+}
+
+struct SlowLookup {
+    remembered_until: Instant,
+    error: Option<ResolveError>,
+}
 
 impl LimitedDnsResolver {
     /// Uses the system's resolver.
@@ -68,122 +86,136 @@ impl LimitedDnsResolver {
     }
 
     fn new(resolve: impl Fn(&str) -> LookupResult + Send + Sync + 'static, slow_after: Duration) -> Self {
-        Self(Arc::new(ResolverInner {
+        let inner = Arc::new(ResolverInner {
             resolve: Box::new(resolve),
             slow_after,
-            fast: Arc::new(Semaphore::new(FAST_LOOKUPS_MAX)),
-            slow: Arc::new(Semaphore::new(SLOW_LOOKUPS_MAX)),
+            lookup_ended: Notify::new(),
             state: Mutex::default(),
-        }))
+        });
+        Self { inner, tenant: None }
     }
 
-    /// Looks a name up.
-    pub(crate) async fn resolve(&self, host: &str) -> LookupResult {
-        let mut waiting = self.join_or_start_lookup(host);
-        let found = waiting.wait_for(Option::is_some).await;
+    /// Looks a name up. Fails with [`ResolveError::Busy`] if the lookup cannot start within `wait`.
+    pub(crate) async fn resolve(&self, host: &str, wait: Duration) -> LookupResult {
+        let deadline = Instant::now() + wait;
+        let mut result = loop {
+            // Order: subscribe first, so that a lookup that ends during the check is not missed.
+            let lookup_ended = self.inner.lookup_ended.notified();
+            if let Some(result) = self.join_or_start_lookup(host)? {
+                break result;
+            }
+            if timeout_at(deadline, lookup_ended).await.is_err() {
+                // A name whose last lookup hung and failed gets that error again. Otherwise a destination with more
+                // such names than its tenant's share would wait forever.
+                let state = self.inner.lock_state();
+                let error = state
+                    .slow_lookup(host, Instant::now())
+                    .and_then(|slow| slow.error.clone());
+                return Err(error.unwrap_or(ResolveError::Busy(Shortage::Lookups)));
+            }
+        };
+        let found = result.wait_for(Option::is_some).await;
         let found = found.ok().and_then(|found| found.clone());
-        found.unwrap_or_else(|| Err("the DNS lookup ended without a result".into()))
+        found.unwrap_or_else(|| {
+            Err(ResolveError::Unresolved(
+                "the DNS lookup ended without a result".into(),
+            ))
+        })
     }
 
-    fn join_or_start_lookup(&self, host: &str) -> watch::Receiver<Option<LookupResult>> {
-        let mut state = self.0.lock_state();
-        if let Some(in_flight) = state.in_flight.get(host) {
-            return in_flight.subscribe();
+    /// Returns `None` if the tenant's share is used up.
+    fn join_or_start_lookup(
+        &self,
+        host: &str,
+    ) -> Result<Option<watch::Receiver<Option<LookupResult>>>, ResolveError> {
+        let mut state = self.inner.lock_state();
+        if let Some(running) = state.in_flight.get(host) {
+            return Ok(Some(running.result.clone()));
         }
-        let (sender, waiting) = watch::channel(None);
-        state.in_flight.insert(host.to_owned(), sender.clone());
-        // Run the lookup in its own task, so that it completes and removes its entry even if all callers have given up.
-        tokio::spawn(Arc::clone(&self.0).run_lookup(host.to_owned(), sender));
-        waiting
+        if !state.can_start(self.tenant, host) {
+            return Ok(None);
+        }
+        let (sender, result) = watch::channel(None);
+        let (inner, name) = (Arc::clone(&self.inner), host.to_owned());
+        std::thread::Builder::new()
+            .name("dns-lookup".to_owned())
+            .spawn(move || drop(sender.send_replace(Some(inner.run_lookup(&name)))))
+            .map_err(|_| ResolveError::Busy(Shortage::System))?;
+        // The thread cannot remove this entry too early, because the lock is still held.
+        let running = RunningLookup {
+            tenant: self.tenant,
+            result: result.clone(),
+        };
+        state.in_flight.insert(host.to_owned(), running);
+        Ok(Some(result))
     }
 }
 
 impl ResolverInner {
+    fn run_lookup(&self, host: &str) -> LookupResult {
+        let started_at = Instant::now();
+        let found = (self.resolve)(host);
+        let is_slow = started_at.elapsed() >= self.slow_after;
+        let mut state = self.lock_state();
+        state.in_flight.remove(host);
+        state.slow_names.remove(host);
+        if is_slow {
+            state.record_slow_lookup(host, found.clone().err(), Instant::now());
+        }
+        drop(state);
+        self.lookup_ended.notify_waiters();
+        found
+    }
+
     fn lock_state(&self) -> MutexGuard<'_, LookupState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    async fn run_lookup(self: Arc<Self>, host: String, sender: watch::Sender<Option<LookupResult>>) {
-        let permits = tokio::select! {
-            permits = self.acquire_permits(&host) => permits,
-            // No caller is waiting any more. Stop here, so that other lookups can have the permits.
-            () = self.wait_until_abandoned(&host, &sender) => return,
-        };
-        let this = Arc::clone(&self);
-        let name = host.clone();
-        let lookup = tokio::task::spawn_blocking(move || {
-            let _permits = permits;
-            let started_at = Instant::now();
-            ((this.resolve)(&name), started_at.elapsed())
-        });
-        let (found, elapsed) = lookup
-            .await
-            .unwrap_or_else(|error| (Err(error.to_string().into()), Duration::ZERO));
-        let mut state = self.lock_state();
-        state.record_lookup_speed(&host, elapsed > self.slow_after, Instant::now());
-        state.in_flight.remove(&host);
-        sender.send_replace(Some(found));
-    }
-
-    async fn acquire_permits(&self, host: &str) -> LookupPermits {
-        if self.lock_state().is_slow(host, Instant::now()) {
-            return (Arc::clone(&self.slow).acquire_owned().await, None);
-        }
-        let zone = self.lock_state().zone_semaphore(host);
-        // Order: acquire the zone's permit first, so that a lookup does not hold a global permit while it waits for its
-        // zone.
-        let in_zone = zone.acquire_owned().await;
-        (Arc::clone(&self.fast).acquire_owned().await, Some(in_zone))
-    }
-
-    /// Completes when no caller is waiting for this lookup any more, and removes the lookup from those in progress.
-    async fn wait_until_abandoned(&self, host: &str, sender: &watch::Sender<Option<LookupResult>>) {
-        loop {
-            sender.closed().await;
-            // Check again while holding the lock, because another caller may have joined this lookup in the meantime.
-            let mut state = self.lock_state();
-            if sender.receiver_count() == 0 {
-                state.in_flight.remove(host);
-                return;
-            }
-        }
     }
 }
 
 impl LookupState {
-    fn is_slow(&self, host: &str, now: Instant) -> bool {
-        self.slow_names.get(host).is_some_and(|until| now < *until)
+    fn can_start(&self, tenant: Option<(Partition, TenantNo)>, host: &str) -> bool {
+        // Names that are known to be slow leave half of the capacity free, however many tenants have them.
+        let capacity = match self.slow_lookup(host, Instant::now()) {
+            Some(_) => LOOKUPS_MAX / 2,
+            None => LOOKUPS_MAX,
+        };
+        // Lookups in the same zone count twice, so that one dead zone leaves room for the tenant's other names.
+        let zone = dns_zone(host);
+        let used: usize = self
+            .in_flight
+            .iter()
+            .filter(|(_, running)| tenant.is_some() && running.tenant == tenant)
+            .map(|(name, _)| 1 + usize::from(dns_zone(name) == zone))
+            .sum();
+        used * SHARE_DIVISOR < capacity.saturating_sub(self.in_flight.len())
     }
 
-    fn record_lookup_speed(&mut self, host: &str, slow: bool, now: Instant) {
-        if !slow {
-            self.slow_names.remove(host);
-            return;
-        }
+    fn slow_lookup(&self, host: &str, now: Instant) -> Option<&SlowLookup> {
+        self.slow_names
+            .get(host)
+            .filter(|slow| now < slow.remembered_until)
+    }
+
+    fn record_slow_lookup(&mut self, host: &str, error: Option<ResolveError>, now: Instant) {
         if self.slow_names.len() >= SLOW_NAMES_MAX {
-            self.slow_names.retain(|_, until| now < *until);
-        }
-        if self.slow_names.len() >= SLOW_NAMES_MAX {
-            let oldest = self.slow_names.iter().min_by_key(|(_, until)| **until);
+            let oldest = self
+                .slow_names
+                .iter()
+                .min_by_key(|(_, slow)| slow.remembered_until);
             if let Some(oldest) = oldest.map(|(name, _)| name.clone()) {
                 self.slow_names.remove(&oldest);
             }
         }
-        self.slow_names.insert(host.to_owned(), now + SLOW_NAME_TTL);
-    }
-
-    fn zone_semaphore(&mut self, host: &str) -> Arc<Semaphore> {
-        let zone = dns_zone(host);
-        if let Some(permits) = self.zones.get(zone).and_then(Weak::upgrade) {
-            return permits;
-        }
-        self.zones.retain(|_, permits| permits.strong_count() > 0);
-        let permits = Arc::new(Semaphore::new(ZONE_LOOKUPS_MAX));
-        self.zones.insert(zone.to_owned(), Arc::downgrade(&permits));
-        permits
+        let slow = SlowLookup {
+            remembered_until: now + SLOW_NAME_TTL,
+            error,
+        };
+        self.slow_names.insert(host.to_owned(), slow);
     }
 }
 
+/// Returns the last two labels of a name. Under a suffix such as `co.uk`, this groups unrelated domains, but only those
+/// of one tenant.
 fn dns_zone(host: &str) -> &str {
     let host = host.trim_end_matches('.');
     let mut dots = host.rmatch_indices('.').map(|(at, _)| at);
@@ -191,10 +223,16 @@ fn dns_zone(host: &str) -> &str {
 }
 
 fn system_lookup(host: &str) -> LookupResult {
-    match (host, 0).to_socket_addrs() {
-        Ok(addresses) => Ok(addresses.map(|address| address.ip()).collect()),
-        Err(error) => Err(error.to_string().into()),
-    }
+    let addresses = (host, 0).to_socket_addrs().map_err(|error| {
+        // Without a free file descriptor, glibc may report that the name does not exist.
+        let shortage = Shortage::from_io_error(&error)
+            .or_else(|| Shortage::from_io_error(&std::os::unix::net::UnixDatagram::unbound().err()?));
+        shortage.map_or_else(
+            || ResolveError::Unresolved(error.to_string().into()),
+            ResolveError::Busy,
+        )
+    })?;
+    Ok(addresses.map(|address| address.ip()).collect())
 }
 
 #[cfg(test)]

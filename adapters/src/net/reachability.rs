@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use crate::net::connect::ConnectError;
-use crate::net::resolver::ResolveError;
+use crate::net::lookups::ResolveError;
+use crate::net::shortage::Shortage;
 
 /// How far a new connection got. TLS and everything after it is the receiver's concern, and is not considered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,9 +21,14 @@ pub enum Reachability {
 pub type ConnectionObserver = Arc<dyn Fn(&str, u16, Reachability) + Send + Sync>;
 
 impl Reachability {
-    /// Classifies a failed lookup. Returns `None` for a blocked address, which says nothing about the network.
+    /// Classifies a failed lookup. Returns `None` for a blocked address and for a used-up share of lookups, which say
+    /// nothing about the network.
     pub(super) fn from_lookup_error(error: &ConnectError) -> Option<Self> {
-        (!matches!(error, ConnectError::NoAddress(ResolveError::Blocked(_)))).then_some(Self::Unresolved)
+        (!matches!(
+            error,
+            ConnectError::NoAddress(ResolveError::Blocked(_) | ResolveError::Busy(Shortage::Lookups))
+        ))
+        .then_some(Self::Unresolved)
     }
 
     pub(super) fn from_connection<T>(result: &Result<T, ConnectError>) -> Self {

@@ -23,6 +23,7 @@ use crate::net::client_certificate::alerts::CLOSED_AFTER_HANDSHAKE;
 use crate::net::relay::calls::{ConnectRequest, RelayEndpoint, RelayRequest, RelayResponse, RelayService};
 use crate::net::relay::forward::{ConnectionEvent, RESPONSE_BYTES_MAX};
 use crate::net::relay::socks::SocksCredentials;
+use crate::net::shortage::Shortage;
 use crate::net::stream::{AsyncStream, StreamConnector, TlsMode};
 use crate::net::{SendError, records};
 
@@ -33,6 +34,9 @@ const DRIVER_TIMEOUT: Duration = Duration::from_secs(5);
 /// leaves room for the driver's connection pools, one monitoring connection for each server, and some connections that
 /// are closing.
 pub(crate) const SOCKS_CONNECTIONS_MAX: usize = 256;
+/// The maximum number of drivers' requests in progress, which tenants share. It is below the number at which the node
+/// stops reading a driver process's messages, so that one tenant's hanging connections cannot hold up the others.
+pub(super) const CALLS_MAX: usize = 768;
 /// The pause after a failed `accept`, which usually means that the process has no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -57,6 +61,8 @@ struct RelayInner {
 struct LastConnectionOutcome {
     remote: String,
     failure: Option<SendError>,
+    /// When the node last lacked a resource for a connection.
+    shortage_at: Option<Instant>,
 }
 
 /// A connection to a server.
@@ -85,6 +91,44 @@ impl DriverRelay {
                 on_flood: Box::new(on_flood),
                 last: Mutex::default(),
             }),
+        }
+    }
+
+    /// Decides whether a driver's request was interrupted by a [`Shortage`]. The driver's own report is not trusted,
+    /// because it could requeue a batch forever. A driver that uses SOCKS sees only a failed connection.
+    pub(crate) fn verify_interruption(&self, reply: &mut SendResult, started_at: Instant) {
+        let (reported, actual) = if self.inner.lock_last_connection().shortage_at >= Some(started_at) {
+            (SendFault::Connect, SendFault::Interrupted)
+        } else {
+            (SendFault::Interrupted, SendFault::Broken)
+        };
+        let by_event = reply.events.iter_mut().map(|event| &mut event.fault);
+        for fault in by_event.chain([&mut reply.fault]).flatten() {
+            if *fault == reported {
+                fault.clone_from(&actual);
+            }
+        }
+    }
+
+    async fn handle_call(&self, call: RelayRequest) -> Result<RelayResponse, SendError> {
+        let slot = self.inner.streams.relay_calls.try_acquire(&self.inner.tenant, 1);
+        let _slot = slot.ok_or_else(|| Shortage::DriverConnections.into_send_error())?;
+        match call {
+            RelayRequest::Connect(connect) => self
+                .open_forwarding_port(connect)
+                .await
+                .map(RelayResponse::Endpoint),
+            RelayRequest::Socks(tls) => {
+                let start = || self.start_socks(TlsMode::try_from(tls).unwrap_or(TlsMode::Verified));
+                let endpoint = self.socks.get_or_try_init(start).await?;
+                Ok(RelayResponse::Endpoint(endpoint.clone()))
+            }
+            RelayRequest::Discover(service) => {
+                let _permit = self.inner.acquire_permit()?;
+                let streams = &self.inner.streams;
+                let found = records::look_up_srv_and_txt(&service, streams.tcp_connector.limit).await;
+                found.map(RelayResponse::Records)
+            }
         }
     }
 
@@ -167,23 +211,11 @@ impl RelayService for DriverRelay {
     }
 
     async fn call(&self, call: RelayRequest) -> Result<RelayResponse, SendError> {
-        match call {
-            RelayRequest::Connect(connect) => self
-                .open_forwarding_port(connect)
-                .await
-                .map(RelayResponse::Endpoint),
-            RelayRequest::Socks(tls) => {
-                let start = || self.start_socks(TlsMode::try_from(tls).unwrap_or(TlsMode::Verified));
-                let endpoint = self.socks.get_or_try_init(start).await?;
-                Ok(RelayResponse::Endpoint(endpoint.clone()))
-            }
-            RelayRequest::Discover(service) => {
-                let _permit = self.inner.acquire_permit()?;
-                let streams = &self.inner.streams;
-                let found = records::look_up_srv_and_txt(&service, streams.tcp_connector.limit).await;
-                found.map(RelayResponse::Records)
-            }
+        let result = self.handle_call(call).await;
+        if matches!(&result, Err(failed) if failed.fault == SendFault::Interrupted) {
+            self.inner.record_shortage();
         }
+        result
     }
 }
 
@@ -204,6 +236,10 @@ impl RelayInner {
                 // Connecting works again. A connection may still break in the same way as the previous one.
                 last.failure.take_if(|failure| failure.fault != SendFault::Broken);
                 Some(upstream)
+            }
+            Err(failed) if failed.fault == SendFault::Interrupted => {
+                self.record_shortage();
+                None
             }
             Err(failed) => {
                 self.lock_last_connection().failure = Some(failed);
@@ -262,12 +298,11 @@ impl RelayInner {
         self.streams
             .relayed
             .try_acquire(&self.tenant, 1)
-            .ok_or_else(|| SendError {
-                fault: SendFault::Connect,
-                detail:
-                    "the tenant has used up its share of this node's connections to databases and brokers"
-                        .to_owned(),
-            })
+            .ok_or_else(|| Shortage::DriverConnections.into_send_error())
+    }
+
+    fn record_shortage(&self) {
+        self.lock_last_connection().shortage_at = Some(Instant::now());
     }
 
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
@@ -281,7 +316,40 @@ impl RelayInner {
 
 async fn listen_on_loopback() -> Result<(TcpListener, u32), SendError> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await;
-    let listener = listener.map_err(calls::loopback_error)?;
+    let listener = listener.map_err(|error| {
+        Shortage::from_io_error(&error)
+            .map_or_else(|| calls::loopback_error(error), Shortage::into_send_error)
+    })?;
     let port = listener.local_addr().map_err(calls::loopback_error)?.port();
     Ok((listener, port.into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fair_share::FairShareLimiter;
+    use crate::net::{NetConfig, OutboundNetwork};
+
+    #[tokio::test]
+    async fn only_real_shortage_interrupts_request() {
+        let mut streams = OutboundNetwork::new(NetConfig::default())
+            .unwrap()
+            .stream_connector();
+        streams.relayed = FairShareLimiter::new(0);
+        let relay = DriverRelay::new(streams, "acme", || {});
+        let started_at = Instant::now();
+        let verify = |fault| {
+            let mut reply = SendResult::from_fault(fault, "");
+            relay.verify_interruption(&mut reply, started_at);
+            reply.fault.unwrap()
+        };
+        assert_eq!(verify(SendFault::Interrupted), SendFault::Broken);
+        assert_eq!(verify(SendFault::Connect), SendFault::Connect);
+
+        let failed = relay.call(RelayRequest::Socks(0)).await.unwrap_err();
+
+        assert_eq!(verify(failed.fault), SendFault::Interrupted);
+        assert_eq!(verify(SendFault::Connect), SendFault::Interrupted);
+        assert_eq!(verify(SendFault::Timeout), SendFault::Timeout);
+    }
 }

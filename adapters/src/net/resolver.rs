@@ -4,9 +4,13 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
+
+use pushrail_model::ids::TenantNo;
+use pushrail_model::shard::Partition;
 
 use crate::net::guard::{AddressGuard, BlockedAddress};
-use crate::net::lookups::{LimitedDnsResolver, LookupResult};
+use crate::net::lookups::{LimitedDnsResolver, LookupResult, ResolveError};
 
 /// The source of addresses.
 #[derive(Clone, Debug, Default)]
@@ -38,17 +42,6 @@ pub(crate) struct GuardedResolver {
     check_lookups: LimitedDnsResolver,
 }
 
-/// A host has no allowed address.
-#[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum ResolveError {
-    /// The guard refused all addresses.
-    #[error(transparent)]
-    Blocked(#[from] BlockedAddress),
-    /// The name could not be resolved.
-    #[error("{0}")]
-    Unresolved(Arc<str>),
-}
-
 impl GuardedResolver {
     pub(crate) fn new(names: DnsSource, guard: AddressGuard) -> Self {
         Self {
@@ -60,6 +53,11 @@ impl GuardedResolver {
         }
     }
 
+    /// Makes lookups count towards this tenant's share.
+    pub(crate) fn set_tenant(&mut self, tenant: (Partition, TenantNo)) {
+        self.lookups.tenant = Some(tenant);
+    }
+
     /// Returns a resolver whose lookups never wait for those of attempts.
     pub(crate) fn for_checks(&self) -> Self {
         Self {
@@ -69,30 +67,31 @@ impl GuardedResolver {
     }
 
     /// Resolves a host to the addresses that the guard allows. If the host is an IP address, in any notation, the guard
-    /// checks it in the same way.
-    pub(crate) async fn resolve_allowed(&self, host: &str) -> Result<Vec<IpAddr>, ResolveError> {
-        let found = self
-            .resolve(&self.lookups, host)
-            .await
-            .map_err(ResolveError::Unresolved)?;
+    /// checks it in the same way. `wait` limits the time until the tenant's share lets the lookup start.
+    pub(crate) async fn resolve_allowed(
+        &self,
+        host: &str,
+        wait: Duration,
+    ) -> Result<Vec<IpAddr>, ResolveError> {
+        let found = self.resolve(&self.lookups, host, wait).await?;
         filter_allowed(&self.guard, &found)
     }
 
     /// Resolves one of the operator's own hosts without the guard. Must not be used for customers' hosts.
     pub(crate) async fn resolve_unguarded(&self, host: &str) -> LookupResult {
-        self.resolve(&self.operator_lookups, host).await
+        self.resolve(&self.operator_lookups, host, Duration::ZERO).await
     }
 
-    async fn resolve(&self, lookups: &LimitedDnsResolver, host: &str) -> LookupResult {
+    async fn resolve(&self, lookups: &LimitedDnsResolver, host: &str, wait: Duration) -> LookupResult {
         let bare = host.trim_start_matches('[').trim_end_matches(']');
         if let Ok(address) = bare.parse::<IpAddr>() {
             return Ok([address].into());
         }
         match &self.names {
-            DnsSource::System => lookups.resolve(host).await,
+            DnsSource::System => lookups.resolve(host, wait).await,
             DnsSource::Static(known) => match known.get(host) {
                 Some(addresses) => Ok(addresses.as_slice().into()),
-                None => Err("host name not found".into()),
+                None => Err(ResolveError::Unresolved("host name not found".into())),
             },
             DnsSource::Custom(source) => Ok(source.addresses(host).into()),
         }

@@ -53,6 +53,8 @@ pub(crate) struct StreamConnector {
     pub(crate) total_timeout: Duration,
     /// The connection limit that all of the node's relays share.
     pub(crate) relayed: FairShareLimiter,
+    /// The limit on the requests that the node's relays handle at a time.
+    pub(crate) relay_calls: FairShareLimiter,
 }
 
 impl StreamConnector {

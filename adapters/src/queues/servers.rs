@@ -87,7 +87,10 @@ impl FailoverServers {
 /// informative. A blocked address ranks last, because that failure is permanent and must not hide another server's
 /// transient failure.
 fn fault_reporting_priority(fault: &SendFault) -> u8 {
-    if matches!(fault, SendFault::Code(_)) {
+    if *fault == SendFault::Interrupted {
+        // This server was not tried, and it may work.
+        3
+    } else if matches!(fault, SendFault::Code(_)) {
         2
     } else {
         u8::from(*fault != SendFault::AddressRefused)

@@ -29,6 +29,9 @@ use crate::storage::objects::ObjectSettings;
 /// `If-None-Match`, is not met.
 pub(super) const CONDITION_FAILED: &str = "you specified did not hold";
 
+/// The time for encoding a batch on a busy node. The time limit for the store starts afterwards.
+const ENCODING_TIME_MAX: Duration = Duration::from_secs(60);
+
 const OBJECT_EXISTS: &str = "object exists";
 const TEST_OBJECT_EXISTS: &str = "test object exists";
 
@@ -108,6 +111,10 @@ struct AttemptStartAndDeadline {
 impl<S: ObjectStore> DestinationClient for Uploader<S> {
     fn batch_limits(&self) -> BatchLimits {
         self.http.batch_limits()
+    }
+
+    fn extra_timeout(&self) -> Duration {
+        ENCODING_TIME_MAX
     }
 
     async fn send(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {

@@ -21,8 +21,8 @@ use crate::telemetry::error_chain;
 /// How long a token is valid before it is issued, in case a cloud's clock is behind.
 const CLOCK_SKEW_ALLOWANCE: Span = Span::from_secs(60);
 
-/// Returns a copy of `net` whose destinations get the tokens of this tenant. The tenant is identified by its number,
-/// because its id can be reused.
+/// Returns a copy of `net` whose destinations get this tenant's tokens and its share of DNS lookups. The tenant is
+/// identified by its number, because its id can be reused.
 pub(crate) fn network_with_tenant_identity(
     net: &OutboundNetwork,
     replica: &Replica,
@@ -34,6 +34,7 @@ pub(crate) fn network_with_tenant_identity(
         keyring: Arc::clone(keyring),
         tenant,
     }))
+    .with_tenant(tenant)
 }
 
 /// Returns the cluster time that decides which keys sign and are published. It is never earlier than the last change in

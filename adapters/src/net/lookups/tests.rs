@@ -1,172 +1,100 @@
 //! Tests how hanging lookups affect other lookups, using a resolver that blocks until the test releases it.
 
-use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
-use std::sync::Condvar;
 
 use futures::FutureExt;
-use tokio::task::JoinHandle;
-use tokio::time::timeout;
+use tokio::sync::RwLock;
 
 use super::*;
 
-/// Mock name servers that do not respond for some names until the test releases them.
-#[derive(Clone, Default)]
-struct MockNameServers(Arc<(Mutex<MockServerState>, Condvar)>);
+const NEVER: Duration = Duration::from_secs(3600);
 
-#[derive(Default)]
-struct MockServerState {
-    silent: bool,
-    queried_names: Vec<String>,
-}
-
-/// Releases the name servers when dropped, even if the test fails, because the runtime waits for its blocked threads.
-struct HangGuard(MockNameServers);
-
-impl Drop for HangGuard {
-    fn drop(&mut self) {
-        self.0.0.0.lock().unwrap().silent = false;
-        self.0.0.1.notify_all();
-    }
-}
-
-impl MockNameServers {
-    fn start_hanging(&self) -> HangGuard {
-        self.0.0.lock().unwrap().silent = true;
-        HangGuard(self.clone())
-    }
-
-    fn queried_names(&self) -> Vec<String> {
-        self.0.0.lock().unwrap().queried_names.clone()
-    }
-
-    async fn wait_for_queries(&self, number: usize) {
-        while self.queried_names().len() < number {
-            tokio::task::yield_now().await;
+/// Returns a resolver for which only names that start with `good` exist. The others hang while the gate is locked.
+fn gated_resolver(slow_after: Duration) -> (LimitedDnsResolver, Arc<RwLock<()>>) {
+    let gate = Arc::new(RwLock::new(()));
+    let shared = Arc::clone(&gate);
+    let resolve = move |name: &str| {
+        if name.starts_with("good") {
+            return Ok([Ipv4Addr::LOCALHOST.into()].into());
         }
-    }
-
-    fn new_lookups(&self, slow_after: Duration) -> LimitedDnsResolver {
-        let servers = self.clone();
-        let resolve = move |name: &str| {
-            let (state, changed) = &*servers.0;
-            let mut state = state.lock().unwrap();
-            state.queried_names.push(name.to_owned());
-            while state.silent && !name.starts_with("good") {
-                state = changed.wait(state).unwrap();
-            }
-            Ok([Ipv4Addr::LOCALHOST.into()].into())
-        };
-        LimitedDnsResolver::new(resolve, slow_after)
-    }
-}
-
-fn spawn_lookups(
-    lookups: &LimitedDnsResolver,
-    names: impl IntoIterator<Item = String>,
-) -> Vec<JoinHandle<LookupResult>> {
-    let look_up = |name: String| {
-        let lookups = lookups.clone();
-        tokio::spawn(async move { lookups.resolve(&name).await })
+        drop(shared.blocking_read());
+        Err(ResolveError::Unresolved("no response".into()))
     };
-    names.into_iter().map(look_up).collect()
+    (LimitedDnsResolver::new(resolve, slow_after), gate)
 }
 
-async fn can_resolve(lookups: &LimitedDnsResolver, name: &str) -> bool {
-    let found = timeout(Duration::from_secs(5), lookups.resolve(name)).await;
-    found.is_ok_and(|found| found.is_ok())
-}
-
-const NEVER: Duration = Duration::MAX;
-
-#[tokio::test]
-async fn concurrent_lookups_share_and_clean_up() {
-    let lookups = LimitedDnsResolver::with_system_resolver();
-
-    let both = futures::join!(lookups.resolve("localhost"), lookups.resolve("localhost"));
-
-    assert!(both.0.is_ok_and(|found| found.iter().all(IpAddr::is_loopback)));
-    assert!(both.1.is_ok());
-    assert_eq!(lookups.0.lock_state().in_flight.len(), 0);
-    assert_eq!(lookups.0.fast.available_permits(), FAST_LOOKUPS_MAX);
-}
-
-#[tokio::test]
-async fn late_callers_join_running_lookup() {
-    let servers = MockNameServers::default();
-    let lookups = servers.new_lookups(NEVER);
-    let silent = servers.start_hanging();
-    let first = spawn_lookups(&lookups, ["a.example".to_owned()]);
-    servers.wait_for_queries(1).await;
-    first[0].abort();
-
-    let second = spawn_lookups(&lookups, ["a.example".to_owned()]);
-    tokio::task::yield_now().await;
-    drop(silent);
-
-    assert!(second.into_iter().next().unwrap().await.unwrap().is_ok());
-    assert_eq!(servers.queried_names(), ["a.example"]);
-}
-
-#[tokio::test]
-async fn drops_queued_lookup_without_waiters() {
-    let servers = MockNameServers::default();
-    let lookups = servers.new_lookups(NEVER);
-    let silent = servers.start_hanging();
-    let saturating = spawn_lookups(
-        &lookups,
-        (0..FAST_LOOKUPS_MAX).map(|n| format!("zone-{n}.example")),
-    );
-    servers.wait_for_queries(FAST_LOOKUPS_MAX).await;
-
-    let mut waits = Box::pin(lookups.resolve("forsaken.example"));
-    assert!((&mut waits).now_or_never().is_none());
-    tokio::task::yield_now().await;
-    drop(waits);
-    while lookups.0.lock_state().in_flight.contains_key("forsaken.example") {
-        tokio::task::yield_now().await;
+fn for_tenant(lookups: &LimitedDnsResolver, number: u16) -> LimitedDnsResolver {
+    LimitedDnsResolver {
+        tenant: Some((Partition::default(), TenantNo(number.into()))),
+        ..lookups.clone()
     }
-    drop(silent);
-    futures::future::join_all(saturating).await;
+}
 
-    assert!(can_resolve(&lookups, "later.example").await);
-    assert!(!servers.queried_names().contains(&"forsaken.example".to_owned()));
+/// Starts a lookup if the share allows it, and abandons it.
+fn try_start(lookups: &LimitedDnsResolver, name: &str) -> bool {
+    lookups.join_or_start_lookup(name).unwrap().is_some()
 }
 
 #[tokio::test]
-async fn one_zone_cannot_take_all_permits() {
-    let servers = MockNameServers::default();
-    let lookups = servers.new_lookups(NEVER);
-    let silent = servers.start_hanging();
-    let dead = spawn_lookups(&lookups, (0..200).map(|n| format!("hooks-{n}.dead.example")));
-    servers.wait_for_queries(ZONE_LOOKUPS_MAX).await;
+async fn dead_zone_delays_only_its_own_tenant() {
+    let (lookups, gate) = gated_resolver(NEVER);
+    let [careless, other] = [1, 2].map(|number| for_tenant(&lookups, number));
+    let closed = gate.write().await;
 
-    assert!(can_resolve(&lookups, "good.living.example").await);
+    let started = (0..40)
+        .filter(|n| try_start(&careless, &format!("{n}.dead.co.test")))
+        .count();
 
-    assert_eq!(servers.queried_names().len(), ZONE_LOOKUPS_MAX + 1);
-    drop(silent);
-    futures::future::join_all(dead).await;
-    assert!(can_resolve(&lookups, "good.living.example").await);
-    assert_eq!(lookups.0.lock_state().zones.len(), 1, "only the last one's");
+    assert_eq!(started, 16);
+    assert!(try_start(&careless, "0.dead.co.test"), "joining needs no share");
+    assert!(other.resolve("good.co.test", Duration::ZERO).await.is_ok());
+    assert!(careless.resolve("good.example", Duration::ZERO).await.is_ok());
+    let busy = careless.resolve("good.co.test", Duration::ZERO).await;
+    assert!(matches!(busy, Err(ResolveError::Busy(Shortage::Lookups))));
+    let mut waiting = Box::pin(careless.resolve("good.co.test", NEVER));
+    assert!((&mut waiting).now_or_never().is_none());
+    drop(closed);
+    assert!(waiting.await.is_ok());
 }
 
 #[tokio::test]
-async fn slow_names_cannot_take_all_permits() {
-    let servers = MockNameServers::default();
+async fn many_tenants_with_dead_zones_leave_room() {
+    let (lookups, gate) = gated_resolver(NEVER);
+    let _closed = gate.write().await;
+
+    for tenant in 1..=25 {
+        let careless = for_tenant(&lookups, tenant);
+        let started = (0..40)
+            .filter(|n| try_start(&careless, &format!("dead-{tenant}-{n}.test")))
+            .count();
+        assert!((1..=29).contains(&started));
+    }
+
+    assert!(
+        for_tenant(&lookups, 0)
+            .resolve("good.test", Duration::ZERO)
+            .await
+            .is_ok()
+    );
+}
+
+#[tokio::test]
+async fn slow_names_leave_room_and_keep_failing() {
     // With a threshold of zero, every name counts as slow after its first lookup.
-    let lookups = servers.new_lookups(Duration::ZERO);
-    let names = || (0..200).map(|n| format!("hooks.dead-{n}.example"));
-    futures::future::join_all(spawn_lookups(&lookups, names())).await;
-    let silent = servers.start_hanging();
-    let dead = spawn_lookups(&lookups, names());
-    servers.wait_for_queries(200 + SLOW_LOOKUPS_MAX).await;
+    let (lookups, gate) = gated_resolver(Duration::ZERO);
+    for n in 0..200 {
+        lookups.resolve(&format!("{n}.test"), NEVER).await.unwrap_err();
+    }
+    let _closed = gate.write().await;
 
-    assert!(can_resolve(&lookups, "good.example").await);
+    let started = (0..200)
+        .filter(|n| try_start(&for_tenant(&lookups, *n), &format!("{n}.test")))
+        .count();
 
-    let again: BTreeSet<String> = servers.queried_names().split_off(200).into_iter().collect();
-    assert_eq!(again.len(), SLOW_LOOKUPS_MAX + 1);
-    drop(silent);
-    futures::future::join_all(dead).await;
+    assert_eq!(started, LOOKUPS_MAX / 2);
+    assert!(lookups.resolve("good.test", Duration::ZERO).await.is_ok());
+    let repeated = lookups.resolve("199.test", Duration::ZERO).await;
+    assert!(matches!(repeated, Err(ResolveError::Unresolved(_))));
 }
 
 #[test]
@@ -174,22 +102,14 @@ fn slow_name_list_expires_and_is_bounded() {
     let mut state = LookupState::default();
     let now = Instant::now();
 
-    state.record_lookup_speed("slow.example", true, now);
-    assert!(state.is_slow("slow.example", now));
-    assert!(!state.is_slow("slow.example", now + SLOW_NAME_TTL));
-    state.record_lookup_speed("slow.example", false, now);
-    assert!(!state.is_slow("slow.example", now));
     for n in 0..SLOW_NAMES_MAX + 10 {
-        state.record_lookup_speed(
-            &format!("{n}.example"),
-            true,
-            now + Duration::from_micros(n as u64),
-        );
+        state.record_slow_lookup(&format!("{n}.test"), None, now + Duration::from_micros(n as u64));
     }
 
     assert_eq!(state.slow_names.len(), SLOW_NAMES_MAX);
-    assert!(!state.slow_names.contains_key("9.example"));
-    assert!(state.slow_names.contains_key("10.example"));
+    assert!(state.slow_lookup("9.test", now).is_none());
+    assert!(state.slow_lookup("10.test", now).is_some());
+    assert!(state.slow_lookup("10.test", now + 2 * SLOW_NAME_TTL).is_none());
 }
 
 #[test]

@@ -187,6 +187,8 @@ impl MetadataCache {
         // last, because that failure is permanent and must not hide another broker's transient outage.
         let rank = |failed: &SendError| {
             (
+                // A broker that was not tried may work.
+                failed.fault != SendFault::Interrupted,
                 !matches!(failed.fault, SendFault::Code(_)),
                 failed.fault == SendFault::AddressRefused,
             )

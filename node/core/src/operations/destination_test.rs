@@ -39,7 +39,7 @@ use crate::operations::error::{ApiError, ObjectType};
 /// most half of these tests.
 const TESTS_MAX: usize = 32;
 /// The maximum number of times that one test is tried. A test is tried again if its driver process is replaced, or if
-/// no spare process is free.
+/// it has to wait for a resource of this node.
 const TRIES_MAX: usize = 5;
 /// How long a successful test waits for the failures to be cleared. A test must also work without a leader.
 const CLEAR_TIMEOUT: Duration = Duration::from_secs(3);
@@ -270,7 +270,7 @@ impl ApiOperations {
         let mut reply = SendResult::default();
         for _ in 0..TRIES_MAX {
             reply = send_catching_panics(link.as_ref(), std::slice::from_ref(&dispatch), time_limit).await;
-            if reply.fault != Some(SendFault::Interrupted) {
+            if reply.for_event_at_index(0).fault != Some(SendFault::Interrupted) {
                 break;
             }
         }
@@ -286,9 +286,9 @@ fn too_many_tests_error() -> ApiError {
 
 /// Returns the reply for the test event, and the outcome that an attempt with this reply would have had.
 fn classify_reply(spec: &DestinationSpec, reply: &SendResult) -> Result<(SendResult, Outcome), ApiError> {
-    if reply.fault == Some(SendFault::Interrupted) {
+    if reply.for_event_at_index(0).fault == Some(SendFault::Interrupted) {
         return Err(ApiError::Busy {
-            resource: "isolated driver processes in use",
+            resource: "driver processes, connections or DNS lookups in use",
         });
     }
     // Some destination types report a separate result for each event.
