@@ -19,7 +19,7 @@ select_tests() {
     files+=("${found[@]}")
   done
   [ ${#files[@]} -gt 0 ] || return 0
-  [[ ${files[*]} =~ tests/it/(clickhouse|drafts|postgres) ]] || needs_databases=no
+  [[ ${files[*]} =~ tests/it/(clickhouse|drafts|neighbors|postgres) ]] || needs_databases=no
   packages=(-p pushrail-features) targets=() programs=()
   for file in "${files[@]}"; do
     crate=${file%%/src/*} && crate=${crate%%/tests/*}

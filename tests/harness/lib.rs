@@ -15,6 +15,7 @@ pub mod fake_clock;
 pub mod hanging_receiver;
 pub mod http;
 pub mod load;
+pub mod name_server;
 pub mod node;
 pub mod postgres;
 pub mod publishers;
