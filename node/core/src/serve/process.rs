@@ -16,6 +16,9 @@ use crate::traces;
 
 /// How long closing the log and the state may take, in addition to the configured limit on a shutdown.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long an idle thread for blocking work is kept. Such threads take turns, and each builds up about 2 MiB of its own
+/// heap. With Tokio's 10 seconds, a few disk reads per second keep all threads of an earlier burst alive.
+const IDLE_THREAD_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Runs `pushrail serve`. The node runs until SIGTERM, Ctrl-C or a failure, and then the process exits.
 pub fn main(flags: &NodeFlags, build: BuildInfo) -> ! {
@@ -36,7 +39,9 @@ pub fn main(flags: &NodeFlags, build: BuildInfo) -> ! {
              the cluster"
         );
     }
-    let runtime = match tokio::runtime::Runtime::new() {
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    builder.enable_all().thread_keep_alive(IDLE_THREAD_TIMEOUT);
+    let runtime = match builder.build() {
         Ok(runtime) => runtime,
         Err(error) => {
             error!(%error, "failed to start the runtime's threads");
