@@ -4,6 +4,8 @@
 //! Invariant: an error reports *not accepted* only if the event was certainly not accepted.
 //! Invariant: if time runs out, the events that were proposed for a tenant are its first ones.
 
+mod stored_keys;
+
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -208,20 +210,34 @@ impl<L: ReplicatedLog> EventPublisher<'_, L> {
                 None => set_result(results, *position, Err(unknown_tenant_error(&prepared.tenant))),
             }
         }
-        let filtered = filters::evaluate(
-            self.scripts,
-            self.log,
-            &known,
-            self.are_notices,
-            waiting_deadline(until),
-        )
-        .await;
+        let wait_until = waiting_deadline(until);
+        let mut may_check = known.len() > 1;
+        let filtered = loop {
+            tokio::select! {
+                biased;
+                filtered = filters::evaluate(self.scripts, self.log, &known, self.are_notices, wait_until) => {
+                    break filtered;
+                }
+                true = self.settle_stored_keys_later(waiting, tenants, results, wait_until), if may_check => {}
+            }
+            // The batch is a repeat, so start again with only its new events.
+            may_check = false;
+            let all = positions.into_iter().zip(known);
+            (positions, known) = all
+                .filter(|(position, _)| results[*position].get().is_none())
+                .unzip();
+        };
         let mut events = Vec::with_capacity(known.len());
         for ((position, (prepared, routing)), filtered) in positions.into_iter().zip(known).zip(filtered) {
             match filtered.and_then(|filtered| self.route_event(prepared, routing, filtered)) {
                 Ok(event) => events.push((position, Partition::for_tenant(&prepared.tenant), event)),
                 Err(error) => set_result(results, position, Err(error)),
             }
+        }
+        let deliveries: usize = events.iter().map(|(_, _, event)| event.destinations.len()).sum();
+        if may_check && deliveries > fan_out::DELIVERIES_MAX {
+            Box::pin(self.settle_stored_keys(waiting, tenants, results, wait_until)).await;
+            events.retain(|(position, ..)| results[*position].get().is_none());
         }
         let packed = pack_events_into_commands(events);
         let mut moved = None;

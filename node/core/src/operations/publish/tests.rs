@@ -325,6 +325,40 @@ async fn wide_fan_out_proposes_only_first_events_while_log_is_slow() {
 }
 
 #[tokio::test]
+async fn repeated_wide_batch_skips_only_unexpired_keys() {
+    let cluster = FakeCluster::new_initialized();
+    for id in (1..100).map(|number| format!("d{number}")) {
+        cluster.apply_external(put_destination(&id));
+        cluster.apply_external(put_route_to(&id, "**", &id));
+    }
+    cluster.lock().lags = true;
+    let mut events = vec![event("acme"); 90];
+    for (number, event) in events.iter_mut().enumerate() {
+        event.idempotency_key = number.to_string();
+    }
+    cluster.publish(events[..1].to_vec()).await;
+    // Each entry takes a second, so the first key expires.
+    cluster.lock().index += 2 * 24 * 3600;
+    let first = cluster.publish(events[1..40].to_vec()).await;
+    events[1].payload = Bytes::from_static(b"1");
+    cluster.lock().proposals = 0;
+
+    let repeated = cluster.publish(events).await;
+
+    let event = first[0].as_ref().unwrap().event;
+    assert_eq!(repeated[1], Err(ApiError::KeyConflict { event }));
+    for position in (0..90).filter(|position| *position != 1) {
+        let accepted = repeated[position].as_ref().unwrap();
+        assert_eq!(
+            (accepted.deliveries, accepted.duplicate),
+            (100, (2..40).contains(&position))
+        );
+    }
+    // One command checks the keys, and three hold the new events. The whole batch would need five.
+    assert_eq!(cluster.lock().proposals, 4);
+}
+
+#[tokio::test]
 async fn reroutes_event_after_route_change() {
     let cluster = FakeCluster::new_initialized();
     cluster.lock().lags = true;
