@@ -9,7 +9,7 @@ use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
 
-use super::json_numbers::{JsonNumber, find_numbers, tokens};
+use super::json_numbers::{JsonNumber, find_numbers, find_numbers_with_embedded, tokens};
 use super::limits::BODY_BYTES_MAX;
 use super::messages::TransformOutput;
 
@@ -34,7 +34,7 @@ pub(crate) fn restore_digits(
         return None;
     }
     let inputs = find_numbers(payload);
-    let outputs = find_numbers(&output.body);
+    let outputs = find_numbers_with_embedded(&output.body);
     let rounded = find_rounded(&inputs, &outputs);
     if rounded.is_empty() {
         return None;
@@ -42,31 +42,45 @@ pub(crate) fn restore_digits(
     let texts = texts_by_double(&inputs);
     let is_shared = |number: &JsonNumber<'_>| texts.get(&double(number)).is_some_and(|all| all.len() > 1);
     let mut run = |direction| probe(payload, &inputs, &outputs, &rounded, direction, &mut transform);
-    let origins = run(1);
+    let mut origins = run(1);
+
+    // A marker can cross a limit that the script checks, and then it is not copied. The opposite marker stays within it.
+    let rounded_inputs = || inputs.iter().filter(|input| rounded.contains_key(input.text));
+    let rounded_doubles: HashSet<_> = rounded_inputs().map(double).collect();
+    let may_have_missed_copy = outputs.iter().any(|number| {
+        rounded_doubles.contains(&double(number)) && !matches!(origins.get(&number.offset), Some(Some(_)))
+    });
 
     // Markers break the tie between numbers that share a double, so a script that compares them may order them
     // differently in a probe. A probe with the markers in the opposite order reveals that.
     let mut uncertain = HashSet::new();
-    if inputs
-        .iter()
-        .any(|input| rounded.contains_key(input.text) && is_shared(input))
-    {
+    if may_have_missed_copy || rounded_inputs().any(is_shared) {
         let opposite = run(-1);
         let differing = outputs
             .iter()
             .filter(|number| origins.get(&number.offset) != opposite.get(&number.offset));
-        uncertain.extend(differing.filter(|number| is_shared(number)).map(double));
+        let compared: HashSet<_> = differing.filter(|number| is_shared(number)).map(double).collect();
+        let by_path: HashMap<_, _> = inputs.iter().map(|input| (input.path, input.text)).collect();
+        let has_moved = |number: &JsonNumber<'_>| {
+            let original = by_path.get(&number.path).map(|text| Some(*text));
+            let is_kept = |found: &Origins<'_>| found.get(&number.offset).copied() == original;
+            !(is_kept(&origins) && is_kept(&opposite))
+        };
+        let moved = outputs
+            .iter()
+            .filter(|number| compared.contains(&double(number)) && has_moved(number));
+        uncertain.extend(moved.map(|number| number.offset));
+        origins.extend(opposite.into_iter().filter(|(_, origin)| origin.is_some()));
     }
 
     // If the markers made the script fail or take another branch, restore only the numbers that stayed in place.
-    let in_place: HashMap<_, _> = inputs
-        .iter()
-        .filter(|input| rounded.contains_key(input.text) && !is_shared(input))
+    let in_place: HashMap<_, _> = rounded_inputs()
+        .filter(|input| !is_shared(input))
         .map(|input| ((input.path, double(input)), input.text))
         .collect();
     let certain = outputs
         .iter()
-        .filter(|number| !uncertain.contains(&double(number)));
+        .filter(|number| !uncertain.contains(&number.offset));
     let restored = certain.filter_map(|number| match origins.get(&number.offset) {
         Some(origin) => Some((number, (*origin)?)),
         None => Some((number, *in_place.get(&(number.path, double(number)))?)),
@@ -130,7 +144,7 @@ fn probe<'a>(
         Some((input, format!("{marker:e}")))
     });
     let body = transform(replace_numbers(payload, markers, usize::MAX)).unwrap_or_default();
-    let found: HashMap<_, _> = find_numbers(&body)
+    let found: HashMap<_, _> = find_numbers_with_embedded(&body)
         .iter()
         .map(|number| (number.path, double(number)))
         .collect();

@@ -1,6 +1,9 @@
 //! Finds the numbers in JSON text without parsing it into values. It accepts any input, in linear time.
 
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+
+/// How many times JSON may have been written into a string. Each level reads the text again.
+const EMBEDDING_DEPTH_MAX: u8 = 4;
 
 /// A number, or `null`, which is how JavaScript writes a number that is too large.
 #[derive(Clone, Copy)]
@@ -24,19 +27,42 @@ struct Container<'a> {
 
 impl Container<'_> {
     fn current_path(&self) -> u64 {
-        BuildHasherDefault::<DefaultHasher>::new().hash_one((self.path, self.key.ok_or(self.items)))
+        hash((self.path, self.key.ok_or(self.items)))
     }
 }
 
 /// Returns the numbers of one or more JSON documents, in order.
 pub(crate) fn find_numbers(json: &[u8]) -> Vec<JsonNumber<'_>> {
+    find_to_depth(json, 0)
+}
+
+/// Like [`find_numbers`], but also looks in string values that hold a JSON object or array.
+pub(crate) fn find_numbers_with_embedded(json: &[u8]) -> Vec<JsonNumber<'_>> {
+    find_to_depth(json, EMBEDDING_DEPTH_MAX)
+}
+
+fn find_to_depth(json: &[u8], depth: u8) -> Vec<JsonNumber<'_>> {
     let mut numbers = Vec::new();
     let mut parents = Vec::new();
     let mut container = Container::default();
     let mut last_string = None;
     for (offset, token) in tokens(json) {
         match token[0] {
-            b'"' => last_string = Some(token),
+            b'"' => {
+                last_string = Some(token);
+                let is_key = json[offset + token.len()..].trim_ascii_start().starts_with(b":");
+                if depth > 0 && !is_key {
+                    numbers.extend(
+                        find_in_string(token, depth - 1)
+                            .into_iter()
+                            .map(|number| JsonNumber {
+                                offset: offset + number.offset,
+                                path: hash((container.current_path(), number.path)),
+                                ..number
+                            }),
+                    );
+                }
+            }
             b':' => container.key = last_string,
             b',' => container.items += 1,
             b'{' | b'[' => {
@@ -58,6 +84,49 @@ pub(crate) fn find_numbers(json: &[u8]) -> Vec<JsonNumber<'_>> {
         }
     }
     numbers
+}
+
+/// Returns the numbers of the JSON that a string token holds, with their positions in the token.
+fn find_in_string(token: &[u8], depth: u8) -> Vec<JsonNumber<'_>> {
+    if !matches!(
+        unescape(token).find(|(_, byte)| !byte.is_ascii_whitespace()),
+        Some((_, b'{' | b'['))
+    ) {
+        return Vec::new();
+    }
+    let json: Vec<u8> = unescape(token).map(|(_, byte)| byte).collect();
+    if !matches!(json.trim_ascii_end(), [.., b'}' | b']']) {
+        return Vec::new();
+    }
+    let mut positions = unescape(token).enumerate();
+    let numbers = find_to_depth(&json, depth).into_iter().filter_map(|number| {
+        let (_, (offset, _)) = positions.find(|(index, _)| *index == number.offset)?;
+        let text = str::from_utf8(token.get(offset..offset + number.text.len())?).ok()?;
+        (text == number.text).then_some(JsonNumber {
+            text,
+            offset,
+            path: number.path,
+            value: number.value,
+        })
+    });
+    numbers.collect()
+}
+
+/// Returns the bytes of a string token, each with its position. It decodes only the escapes that JSON's structure needs.
+fn unescape(token: &[u8]) -> impl Iterator<Item = (usize, u8)> {
+    let mut bytes = token.iter().copied().enumerate().skip(1);
+    std::iter::from_fn(move || match bytes.next()? {
+        (_, b'"') => None,
+        (offset, b'\\') => match bytes.next()?.1 {
+            b'n' | b'r' | b't' => Some((offset, b' ')),
+            byte => Some((offset, byte)),
+        },
+        plain => Some(plain),
+    })
+}
+
+fn hash(value: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(value)
 }
 
 /// Splits JSON into strings, words and single other bytes, each with its position.

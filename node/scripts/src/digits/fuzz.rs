@@ -19,8 +19,14 @@ fn restoring_digits_never_changes_a_double() {
     let samples = [
         r#"{"a":99999999999999.99,"b\"":[99999999999999.98,null,{"c":-1e-400}],"d":"1.5"}"#,
         "[1.0000000000000000001,1,1E+400]\n[1.123456789012345678]",
+        r#"[99999999999999.99,"{\"a\":\n99999999999999.98,\"b\":\"[\\\"\u00e4\\\",1.5]\"}"]"#,
     ];
-    let doubles = |json: &[u8]| find_numbers(json).iter().map(double).collect::<Vec<_>>();
+    let doubles = |json: &[u8]| {
+        find_numbers_with_embedded(json)
+            .iter()
+            .map(double)
+            .collect::<Vec<_>>()
+    };
 
     Fuzzer::new(samples)
         .with_cases(300)
