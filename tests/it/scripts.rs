@@ -4,13 +4,14 @@ use std::time::{Duration, SystemTime};
 
 use harness::api_client::event;
 use harness::cluster::ClusterOptions;
+use harness::eventually::eventually;
 use harness::receiver::SignatureCheck;
 use harness::response_script::ResponseScript;
 use pushrail_api::v1;
 use pushrail_api::v1::publish_result::Result as PublishResult;
 
 use crate::terminal::{CliTerminal, assert_contains};
-use crate::test_env::TestEnv;
+use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 async fn start_with_webhook(script: ResponseScript) -> (TestEnv, CliTerminal) {
     let mut env = TestEnv::start_three_nodes().await;
@@ -225,6 +226,11 @@ async fn transform_keeps_digits_of_copied_numbers() {
             r#"{"a":99999999999999.98,"b":99999999999999.99}"#,
         ),
         (
+            "({...data, max: Math.max(data.a, data.b)})",
+            twins,
+            r#"{"a":99999999999999.99,"b":99999999999999.98,"max":99999999999999.98}"#,
+        ),
+        (
             "Object.entries(data).sort((x, y) => x[1] - y[1])",
             twins,
             r#"[["a",99999999999999.98],["b",99999999999999.98]]"#,
@@ -241,8 +247,23 @@ async fn transform_keeps_digits_of_copied_numbers() {
         ),
         (
             "data",
-            "[10.50,0.30000000000000004]",
-            "[10.5,0.30000000000000004]",
+            "[10.50,0.30000000000000004,1.0,0.00000001,1000000000000000000000]",
+            "[10.5,0.30000000000000004,1,1e-8,1000000000000000000000]",
+        ),
+        (
+            "({body: JSON.stringify(data)})",
+            twins,
+            r#"{"body":"{\"a\":99999999999999.99,\"b\":99999999999999.98}"}"#,
+        ),
+        (
+            "[JSON.stringify([`é`, JSON.stringify(data, null, 1)]), `[99999999999999.98]`]",
+            amount,
+            r#"["[\"é\",\"{\\n \\\"a\\\": 99999999999999.99\\n}\"]","[99999999999999.98]"]"#,
+        ),
+        (
+            "[data.a > 99999999999999.99 ? null : data.a, data.a < 99999999999999.99 ? null : data.a]",
+            amount,
+            "[99999999999999.99,99999999999999.99]",
         ),
     ];
 
@@ -311,6 +332,42 @@ async fn slow_filter_fails_only_its_tenants_last_events() {
     let lines = r#"seq 150 | sed 's/.*/{"type":"order.paid","data":&}/'"#;
     let ids = terminal.run_ok(&format!("{lines} | pushrail publish --batch-file - -o name"));
     assert!(ids.lines().count() == 150 && ids.lines().is_sorted(), "{ids}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn repeating_slow_batch_completes_it() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    env.create_webhook("acme", "hook", ResponseScript::default())
+        .await;
+    let terminal = CliTerminal::new(&mut env);
+    terminal.run_ok(&format!(
+        "pushrail routes create --pattern 'order.*' --destination hook --filter '{SLOW_FILTER}'"
+    ));
+    terminal.run_ok("pushrail publish --type order.paid --data 2 --idempotency-key 0");
+    let mut events = vec![event("acme", "order.paid", "1"); 170];
+    for (number, event) in events.iter_mut().enumerate() {
+        event.idempotency_key = number.to_string();
+    }
+
+    let is_accepted = |result: &PublishResult| matches!(result, PublishResult::Accepted(_));
+    let results = eventually("the whole batch", WAIT_TIMEOUT, || async {
+        let results = publish_batch(&env, events.clone()).await;
+        match results[1..].iter().find(|result| !is_accepted(result)) {
+            Some(rejected) => Err(format!("{rejected:?}")),
+            None => Ok(results),
+        }
+    })
+    .await;
+
+    assert_contains(&format!("{:?}", results[0]), "used with different content");
+    assert!(matches!(&results[1], PublishResult::Accepted(receipt) if receipt.duplicate));
+    let list = terminal.run_json("pushrail events list --all --oldest-first --consistency linearizable");
+    let stored = list["events"].as_array().unwrap().iter();
+    let keys = stored.map(|event| event["idempotency_key"].as_str().unwrap());
+    assert!(
+        keys.eq(events.iter().map(|event| &event.idempotency_key)),
+        "{list}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

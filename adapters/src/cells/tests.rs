@@ -73,6 +73,8 @@ fn converts_value_to_column_type() {
         ),
         (decimal_kind(4, 2), r#""-99.990""#, r#""-99.99""#),
         (decimal_kind(3, 3), "5e-3", r#""0.005""#),
+        (decimal_kind(38, 9), "1e-8", r#""0.00000001""#),
+        (decimal_kind(38, 9), "1e+21", r#""1000000000000000000000""#),
         (decimal_kind(2, -2), "9900", r#""9900""#),
         (ColumnKind::Number(NumericType::Any), "1e400", r#""1e400""#),
         (ColumnKind::Boolean, "0", "false"),
