@@ -367,6 +367,34 @@ async fn slow_filter_does_not_delay_other_tenants() {
     let progress =
         "SELECT tenant, count(*) BETWEEN 1000 AND 2999, count(error) FROM pushrail_outbox GROUP BY tenant";
     wait_for_query_result(&server, progress, "slow|t|0").await;
+
+    // Each insert notifies the relay, which must not spend all its time skipping the backlog of `slow`.
+    let insert = |rows: u32| {
+        format!("{INSERT} SELECT 'slow', 'order.paid', '1', NULL, NULL FROM generate_series(1, {rows})")
+    };
+    server.query(&insert(200_000));
+    let application = connect(&server.url("?user=postgres")).await.unwrap();
+    application
+        .batch_execute("SET synchronous_commit = off")
+        .await
+        .unwrap();
+    let running = "SELECT 1 FROM pg_stat_activity WHERE usename = 'pushrail' AND state = 'active'";
+    eventually("a mostly idle relay", WAIT_TIMEOUT, || async {
+        let mut ticks = tokio::time::interval(Duration::from_millis(10));
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut busy = 0;
+        for _ in 0..100 {
+            ticks.tick().await;
+            busy += application.query(running, &[]).await.unwrap().len();
+            application.batch_execute(&insert(1)).await.unwrap();
+        }
+        if busy < 40 {
+            Ok(())
+        } else {
+            Err(format!("it was busy in {busy} of 100 samples"))
+        }
+    })
+    .await;
 }
 
 /// Returns the settings, advisory locks, channels and prepared statements of the session that a client gets.

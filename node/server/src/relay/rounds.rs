@@ -30,7 +30,7 @@ const POOLED_INTERVAL: Duration = Duration::from_millis(100);
 const ROUNDS_IN_FLIGHT: u8 = 3;
 /// How many rows a deep scan reads. Such a scan takes about a second.
 const DEEP_SCAN_ROWS: i64 = 1_000_000;
-/// The time between deep scans or polls, as a multiple of the last one's duration. They then use a fifth of the time.
+/// The time between long scans or polls, as a multiple of the last one's duration. They then use a fifth of the time.
 const SCAN_PAUSE: u32 = 4;
 
 /// A relay for one table.
@@ -51,6 +51,8 @@ struct RoundState {
     /// No round starts before this time, because the cluster was unavailable.
     resume_at: Instant,
     deep_scan_at: Instant,
+    /// While groups are in flight, no read starts before this time. Such a read skips the whole backlog of their tenants.
+    skipping_scan_at: Instant,
 }
 
 impl Relay<'_> {
@@ -82,6 +84,7 @@ impl Relay<'_> {
             in_flight: InFlight::default(),
             resume_at: Instant::now(),
             deep_scan_at: Instant::now(),
+            skipping_scan_at: Instant::now(),
         };
         let mut measure_at = Instant::now();
         loop {
@@ -131,6 +134,11 @@ impl Relay<'_> {
         rounds: &mut RoundState,
     ) -> Result<Vec<(i64, String)>, DatabaseError> {
         let start = Instant::now();
+        if start < rounds.skipping_scan_at && !rounds.in_flight.is_empty() {
+            let pause = (rounds.skipping_scan_at - start).min(INTERVAL);
+            timeout(pause, rounds.in_flight.wait_for_group()).await.ok();
+            return Ok(Vec::new());
+        }
         if start >= rounds.resume_at && !rounds.in_flight.fills_rounds(ROUNDS_IN_FLIGHT) {
             let mut held = rounds.holds.scopes_in_backoff(start);
             held.extend(rounds.in_flight.tenants().cloned().map(BackoffScope::Tenant));
@@ -145,6 +153,8 @@ impl Relay<'_> {
             }
             if rounds.in_flight.is_empty() {
                 self.probes.update(|state| state.problem = None);
+            } else {
+                rounds.skipping_scan_at = Instant::now() + start.elapsed() * SCAN_PAUSE;
             }
         }
         let interval = if outbox.session.is_pooled() {
