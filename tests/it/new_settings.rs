@@ -84,8 +84,13 @@ mod mixed_versions {
         let terminal = CliTerminal::for_node(&mut cluster, 1);
         let create = "pushrail destinations create --url https://example.com/hooks";
         terminal.run_ok(&format!("{create} hook"));
-        let ignored = terminal.run_ok("pushrail destinations rotate hook --keep-secret 2>&1");
-        assert_contains(&ignored, "too old for --keep-secret");
+        let rotate = "pushrail destinations rotate hook --version 1";
+        assert_contains(
+            &terminal.run_failing(&format!("{rotate} --keep-secret")),
+            "too old for --keep-secret",
+        );
+        // The version still matches, so the refused command changed nothing.
+        terminal.run_ok(rotate);
         let mut changes = vec![
             "pushrail destinations rotate hook --keep-secret".to_owned(),
             r#"echo '{"full_url":""}' | pushrail destinations rotate hook --credential-file -"#.to_owned(),

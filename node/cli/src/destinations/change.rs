@@ -4,7 +4,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use pushrail_adapters::registry;
 use pushrail_api::v1::{
     Destination, GetDestinationRequest, RotateCredentialRequest, UpdateDestinationRequest,
 };
@@ -17,6 +16,7 @@ use crate::destinations::create::{
 };
 use crate::destinations::field_args::FieldArgs;
 use crate::error::CliError;
+use crate::node_release::require_release_0_3;
 use crate::session::{ErrorContext as _, Session};
 use crate::{input, times};
 
@@ -178,9 +178,16 @@ pub(super) async fn rotate_credential(session: &Session, rotate: RotateArgs) -> 
         version: rotate.version.version.unwrap_or_default(),
         request_id: String::new(),
     };
+    // An older node would ignore the flag and replace the signing secret.
+    let client = if rotate.keep_secret {
+        require_release_0_3(session, &request.tenant, "--keep-secret").await?;
+        session.client.pinned()
+    } else {
+        session.client.clone()
+    };
     let action = || format!("rotate the credential of destination {}", rotate.destination);
     let send = |request_id| {
-        session.client.rotate_credential(RotateCredentialRequest {
+        client.rotate_credential(RotateCredentialRequest {
             request_id,
             ..request
         })
@@ -191,9 +198,6 @@ pub(super) async fn rotate_credential(session: &Session, rotate: RotateArgs) -> 
     let kind = kind
         .map(|destination| destination.kind.clone())
         .unwrap_or_default();
-    if rotate.keep_secret && registry::generated_credential_fields(&kind, credential.as_bytes()).is_some() {
-        session.warn("the node is too old for --keep-secret, so it replaced the signing secret; give the new secret to the receiver");
-    }
     print_with_credential(session, response, &kind, &credential, None)
 }
 
