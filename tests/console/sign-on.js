@@ -152,6 +152,8 @@ describe("single sign-on", () => {
     assert.equal(await status(callback.replace("state=", "state=x"), own), 401);
     assert.equal(await status(callback.replace("iss=", "iss=x"), own), 503);
     assert.equal(await status(callback.replace("iss=", "other="), own), 503);
+    provider.alter[DISCOVERY] = ({ body }) => delete body.authorization_response_iss_parameter_supported;
+    assert.equal(await status(callback.replace("iss=", "iss=&other="), own), 503);
     // A node of version 0.2.0 gives the cookie this name.
     assert.equal(await status(callback, { cookie: `pushrail-sign-on=${value}`, origin: "null" }), 303);
     assert.equal(await status(callback, own), 503);

@@ -56,8 +56,8 @@ pub struct SignOnCallback<'a> {
     pub cookies: &'a [String],
     /// The `state` parameter.
     pub state: &'a str,
-    /// The `iss` parameter.
-    pub issuer: &'a str,
+    /// The `iss` parameter, or `None` if it is missing.
+    pub issuer: Option<&'a str>,
     /// The authorization code.
     pub code: &'a str,
     /// The provider's error code.

@@ -75,7 +75,11 @@ pub(super) async fn handle_provider_callback(request: &ConsoleRequest) -> PageRe
     let callback = SignOnCallback {
         cookies: if own.is_empty() { &shared } else { &own },
         state: request.params.get("state"),
-        issuer: request.params.get("iss"),
+        issuer: request
+            .params
+            .names()
+            .any(|name| name == "iss")
+            .then(|| request.params.get("iss")),
         code: request.params.get("code"),
         error: request.params.get("error"),
         error_description: request.params.get("error_description"),

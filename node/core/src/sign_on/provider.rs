@@ -49,11 +49,14 @@ pub(super) struct OidcProvider<'a> {
 
 impl OidcProvider<'_> {
     /// Checks the callback's parameter `iss`, so that another provider's code is never sent to this one (RFC 9207).
-    pub(super) fn check_callback_issuer(&self, found: &str) -> Result<(), ProviderError> {
+    pub(super) fn check_callback_issuer(&self, found: Option<&str>) -> Result<(), ProviderError> {
         let issuer = &self.metadata.issuer;
-        if is_same_issuer(issuer, found) || (found.is_empty() && !self.metadata.sends_issuer_in_callback) {
+        if found.map_or(!self.metadata.sends_issuer_in_callback, |found| {
+            is_same_issuer(issuer, found)
+        }) {
             return Ok(());
         }
+        let found = found.unwrap_or_default();
         let reason = format!("its parameter iss must be {issuer}, got `{found}`");
         Err(ProviderError::with_reason("verify the callback", &reason))
     }
