@@ -7,7 +7,7 @@ pub(crate) mod excerpt;
 pub(crate) mod exchange;
 pub(crate) mod header_case;
 pub(crate) mod lenient;
-mod pool_lifetime;
+pub(crate) mod pool_lifetime;
 pub mod preview;
 pub(crate) mod redact;
 pub(crate) mod retry_after;

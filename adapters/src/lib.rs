@@ -24,6 +24,7 @@ pub mod fair_share;
 pub mod footprint;
 pub mod http;
 pub mod identity;
+pub mod json_check;
 pub mod net;
 pub mod payload;
 #[cfg(feature = "queues")]
@@ -46,7 +47,6 @@ pub mod webhooks;
 
 mod cells;
 mod envelope;
-mod json_check;
 mod masked;
 mod quote;
 #[cfg(test)]

@@ -113,6 +113,10 @@ def check(product: Product, target: Target) -> None:
     typed_columns(product, target, dialect)
     required_columns(product, target, dialect)
     special_columns(product, target, dialect)
+    if not isinstance(target, snowflake.Server):
+        dialect.create("whole", "body JSON")
+        name = destination(product, target, "whole", {"body": "payload"})
+        product.delivered(name, product.publish(name, ['\N{BYTE ORDER MARK}{"paid":true}'.encode()]))
     if isinstance(target, clickhouse.Server):
         hidden_types(product, target)
         # This needs its own table, because a `JSON` column also stops the server from inferring dates.

@@ -132,6 +132,77 @@ async fn unconvertible_events_are_not_shown_as_requests() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn dead_letters_name_mislabeled_json_and_nul() {
+    const FORM: &str = "application/x-www-form-urlencoded";
+    let server = PostgresServer::start().await;
+    server.query("CREATE TABLE t (id text PRIMARY KEY, s text, doc jsonb); GRANT ALL ON t TO pushrail");
+    let cluster = Cluster::start_three_nodes().await;
+    let api = cluster.api(1);
+    let columns = r#"{"id":"id","s":"payload.s","doc":"payload.doc"}"#;
+    let url = server.url("?sslmode=disable");
+    let settings = format!(r#"{{"url":"{url}","table":"t","columns":{columns}}}"#);
+    create_table_destination(&api, "postgres", settings, CREDENTIAL).await;
+    let with_charset = format!("{FORM}; charset=UTF-8");
+    let cases = [
+        (FORM, r#"{"s":"new",}"#, "not valid JSON"),
+        (with_charset.as_str(), "\u{feff} [1,", "not valid JSON"),
+        ("application/json", r#"{"s":"\u0000"}"#, "NUL character"),
+        ("application/json", r#"{"doc":["\u0000"]}"#, "NUL character"),
+        (FORM, "s=new", ""),
+        ("text/plain", "[info] started", ""),
+    ];
+
+    let events = cases.map(|(content_type, payload, _)| v1::NewEvent {
+        content_type: content_type.to_owned(),
+        ..event("acme", "order.paid", payload)
+    });
+    let published = publish_events(&api, events.into()).await;
+
+    assert_eq!(wait_for_final_counts(&api).await, (2, 4));
+    let letters = api.list_dead_letters("acme", "rows").await.unwrap();
+    for (id, (.., expected)) in published.iter().zip(cases).take(4) {
+        let letter = letters.iter().find(|letter| letter.event == *id).unwrap();
+        assert!(letter.detail.contains(expected), "{letter:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn transform_does_not_hide_invalid_json() {
+    let server = PostgresServer::start().await;
+    server.query(
+        "CREATE TABLE t (id text PRIMARY KEY, n int, doc jsonb, raw text); GRANT ALL ON t TO pushrail",
+    );
+    let cluster = Cluster::start_three_nodes().await;
+    let api = cluster.api(1);
+    let columns = r#"{"id":"id","n":"payload.n","doc":"payload","raw":"payload"}"#;
+    let url = server.url("?sslmode=disable");
+    let settings = format!(r#"{{"url":"{url}","table":"t","columns":{columns}}}"#);
+    create_table_destination(&api, "postgres", settings, CREDENTIAL).await;
+    let with_bom = |value| format!("\u{feff}{{\"n\":{value}}}");
+    publish_payloads(&api, [with_bom("1")]).await;
+    assert_eq!(wait_for_final_counts(&api).await, (1, 0));
+    let request = v1::UpdateDestinationRequest {
+        tenant: "acme".to_owned(),
+        destination: "rows".to_owned(),
+        version: api.destination("acme", "rows").await.unwrap().version,
+        transform: Some("({...data, seen: true})".to_owned()),
+        ..Default::default()
+    };
+    api.destinations().update(request).await.unwrap();
+
+    publish_payloads(&api, ["2", r#"3,"confidential":NaN"#].map(with_bom)).await;
+
+    assert_eq!(wait_for_final_counts(&api).await, (2, 1));
+    let rows = server.query("SELECT n, doc->'n', doc->'seen', raw LIKE '{%' FROM t ORDER BY n");
+    assert_eq!(rows, "1|1||f\n2|2|true|t");
+    let attempts = format!("{:?}", list_attempts(&api).await);
+    assert!(
+        attempts.contains("not valid JSON") && !attempts.contains("confidential"),
+        "{attempts}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn event_types_can_use_separate_tables() {
     let server = PostgresServer::start().await;
     for table in ["on_order_paid", "on_order_sent"] {

@@ -1,7 +1,7 @@
 //! `mongodb`: inserts batches of events as documents of a MongoDB collection. It changes an existing document
 //! only in an upsert.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
@@ -18,6 +18,7 @@ use crate::databases::mongodb::connection_string::MongoServerConfig;
 use crate::databases::mongodb::response::convert_driver_error;
 use crate::http::preview::RequestPreview;
 use crate::net::client_certificate::{self, alerts};
+use crate::net::idle::ConnectionExpiry;
 use crate::net::records::{DnsService, ServiceRecords};
 use crate::net::relay::calls::RelayClient;
 use crate::net::stream::{StreamConnector, TlsMode};
@@ -53,7 +54,9 @@ const BATCH: BatchLimits = BatchLimits {
 /// The maximum size of the connection pool for one server. `CONNECTIONS_MAX` below limits the connections to all
 /// servers together, including the driver's monitoring connections.
 const POOL_SIZE_MAX: u32 = 16;
-const CONNECTIONS_MAX: u32 = 200;
+const CONNECTIONS_MAX: u32 = 120;
+/// A client with more hosts is not replaced for its age, because two such clients would exceed the relay's limit.
+const RENEWED_HOSTS_MAX: usize = CONNECTIONS_MAX as usize / 2;
 /// How often the SRV records are read again, as in MongoDB's specification.
 const SRV_REFRESH_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -205,38 +208,64 @@ struct CollectionClient {
 
 /// A cached MongoDB client. For a `mongodb+srv` URL, it includes the DNS records from which the client was created.
 struct CachedClient {
-    client: Client,
+    client: Arc<Client>,
+    /// The client that this one replaced. It keeps its connections until its last command ends.
+    previous: Weak<Client>,
+    expiry: ConnectionExpiry,
+    server: MongoServerConfig,
     records: ServiceRecords,
     fresh_until: Instant,
 }
 
+impl CachedClient {
+    /// The driver cannot limit the age of a connection, so the whole client is replaced.
+    fn needs_renewal(&self) -> bool {
+        self.expiry.has_passed()
+            && self.previous.strong_count() == 0
+            && self.server.hosts.len() <= RENEWED_HOSTS_MAX
+    }
+}
+
 impl CollectionClient {
-    async fn get_or_create_client(&self) -> Result<Client, SendError> {
+    async fn get_or_create_client(&self) -> Result<Arc<Client>, SendError> {
         let mut cached = self.client.lock().await;
         let (records, server) = match (&self.server.service, cached.as_mut()) {
-            (None, Some(cached)) => return Ok(cached.client.clone()),
-            (Some(_), Some(cached)) if Instant::now() < cached.fresh_until => {
-                return Ok(cached.client.clone());
-            }
             (None, None) => (ServiceRecords::default(), self.server.clone()),
-            (Some(service), cached) => match (self.discover_servers(service).await, cached) {
-                (Ok(found), None) => found,
-                (Ok(found), Some(cached)) if found.0 != cached.records => found,
-                (Err(failed), None) => return Err(failed),
-                // The DNS records are unchanged or the lookup failed, so keep using the known servers.
-                (Ok(_) | Err(_), Some(cached)) => {
-                    cached.fresh_until = Instant::now() + SRV_REFRESH_INTERVAL;
-                    return Ok(cached.client.clone());
+            (Some(service), None) => self.discover_servers(service).await?,
+            (Some(service), Some(cached)) if Instant::now() >= cached.fresh_until => {
+                match self.discover_servers(service).await {
+                    Ok(found) if found.0 != cached.records => found,
+                    // The DNS records are unchanged or the lookup failed, so keep using the known servers.
+                    Ok(_) | Err(_) => {
+                        cached.fresh_until = Instant::now() + SRV_REFRESH_INTERVAL;
+                        return self.renew_if_needed(cached).await;
+                    }
                 }
-            },
+            }
+            (_, Some(cached)) => return self.renew_if_needed(cached).await,
         };
-        let client = self.new_client(&server).await?;
+        let client = Arc::new(self.new_client(&server).await?);
         *cached = Some(CachedClient {
-            client: client.clone(),
+            client: Arc::clone(&client),
+            previous: cached
+                .as_ref()
+                .map_or_else(Weak::new, |old| Arc::downgrade(&old.client)),
+            expiry: ConnectionExpiry::from_now(),
+            server,
             records,
             fresh_until: Instant::now() + SRV_REFRESH_INTERVAL,
         });
         Ok(client)
+    }
+
+    async fn renew_if_needed(&self, cached: &mut CachedClient) -> Result<Arc<Client>, SendError> {
+        if cached.needs_renewal() {
+            let client = Arc::new(self.new_client(&cached.server).await?);
+            cached.previous = Arc::downgrade(&cached.client);
+            cached.client = client;
+            cached.expiry = ConnectionExpiry::from_now();
+        }
+        Ok(Arc::clone(&cached.client))
     }
 
     async fn discover_servers(
@@ -277,7 +306,8 @@ impl CollectionClient {
 
     async fn run_command(&self, command: RawDocumentBuf) -> Result<Document, SendError> {
         let running = async {
-            let database = self.get_or_create_client().await?.database(&self.server.database);
+            let client = self.get_or_create_client().await?;
+            let database = client.database(&self.server.database);
             let response = database.run_raw_command(command).await;
             response.map_err(|error| convert_driver_error(&error))
         };

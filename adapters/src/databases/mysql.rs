@@ -274,7 +274,7 @@ impl MySqlTableClient {
             };
             if !result.as_ref().is_err_and(is_fatal_to_connection) {
                 if connection.buffers.may_be_kept() {
-                    self.idle.put(connection);
+                    self.idle.put(connection.expiry, connection);
                 }
             } else if was_idle {
                 // The server closed the idle connection or has become a replica. A new connection may succeed.
@@ -305,7 +305,8 @@ impl MySqlTableClient {
         {
             return Ok(Err(databases::upsert::missing_index_error(key)));
         }
-        let types = types::query_column_types(client, &self.quoted_table_name(batch), &self.columns).await?;
+        let types =
+            types::query_column_types(client, &self.quoted_table_name(batch), &self.columns, batch).await?;
         let values = match self.row_values(batch, &types) {
             Ok(values) => values,
             Err(failed) => return Ok(Err(failed)),

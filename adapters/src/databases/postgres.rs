@@ -230,7 +230,7 @@ impl PostgresTableClient {
             };
             if !result.as_ref().is_err_and(is_fatal_to_connection) {
                 if connection.buffers.may_be_kept() {
-                    self.idle.put(connection);
+                    self.idle.put(connection.expiry, connection);
                 }
             } else if was_idle {
                 // The server closed the idle connection or has become a standby. A new connection may succeed.

@@ -241,7 +241,8 @@ async fn send_once(
     // The request's body holds a weak reference to `exchange`, which is dropped when this function returns or is
     // cancelled. After that, the body is no longer sent.
     let exchange = Arc::<AtomicBool>::default();
-    let has_body = request.body().is_some();
+    // With `content-length: 0`, a receiver can act on the headers alone.
+    let has_body = request.body().as_ref().is_some_and(|body| !body.is_empty());
     let mut request = request.map(|bytes| AbortableRequestBody::new(&exchange, bytes));
     let captured = capture_connection(&mut request);
     let mut sending = pin!(client.request(request));
@@ -312,10 +313,15 @@ async fn send_once(
 /// Returns whether an HTTP/2 request provably had no effect. `is_unsent` says that its body never left this node.
 fn is_unprocessed(error: &ClientError, is_unsent: bool) -> bool {
     match find_source::<h2::Error>(error) {
-        Some(error) if error.is_reset() => error.reason() == Some(h2::Reason::REFUSED_STREAM),
+        Some(error) if error.is_reset() => {
+            error.is_remote() && error.reason() == Some(h2::Reason::REFUSED_STREAM)
+        }
         // The receiver's GOAWAY fails only the streams after the last one that it may have processed.
         Some(error) if error.is_go_away() && error.is_remote() => true,
-        Some(_) | None => is_unsent,
+        // The client cancels only the requests that are still in its queue.
+        Some(_) | None => {
+            is_unsent || find_source::<hyper::Error>(error).is_some_and(hyper::Error::is_canceled)
+        }
     }
 }
 
@@ -350,9 +356,8 @@ fn is_closed_before_response(error: &ClientError) -> bool {
                 | io::ErrorKind::UnexpectedEof
         )
     });
-    // The reset of an HTTP/2 stream does not count, because the receiver saw the request.
-    let gone_away = find_source::<h2::Error>(error).is_some_and(h2::Error::is_go_away);
-    unfinished || broken || gone_away
+    // Neither a stream's reset nor this node's own GOAWAY counts, because the receiver saw the request.
+    unfinished || broken
 }
 
 /// Finds an error of type `E` in an error's chain of sources, including the TLS errors that I/O errors wrap.

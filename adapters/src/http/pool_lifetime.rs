@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use http::StatusCode;
 
 /// The range from which a pool's lifetime is drawn, so that destinations that start together do not reconnect together.
-pub(super) const LIFETIMES: Range<Duration> = Duration::from_secs(45)..Duration::from_secs(60);
+pub(crate) const LIFETIMES: Range<Duration> = Duration::from_secs(45)..Duration::from_secs(60);
 /// A pool that has served fewer requests than this lives up to `QUIET_FACTOR` times as long. A destination with a few
 /// events a minute would otherwise need a handshake for a large share of them.
 const BUSY_REQUESTS: u32 = 20;

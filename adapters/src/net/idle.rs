@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use pushrail_model::limits;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use crate::http::pool_lifetime::LIFETIMES;
 use crate::net::open_files;
 
 /// How long an unused connection is kept.
@@ -18,6 +19,22 @@ const IDLE_CONNECTIONS_MAX: usize = limits::DESTINATION_CONCURRENCY_MAX as usize
 /// Limits the idle connections of all destinations together.
 static SLOTS: LazyLock<Semaphore> =
     LazyLock::new(|| Semaphore::new(open_files::idle_non_http_connections_max()));
+
+/// When a connection is due for replacement. Only a new connection resolves the host name, so a busy destination would
+/// otherwise never follow a DNS change.
+#[derive(Clone, Copy)]
+pub(crate) struct ConnectionExpiry(Instant);
+
+impl ConnectionExpiry {
+    /// Draws the expiry of a connection that has just opened.
+    pub(crate) fn from_now() -> Self {
+        Self(Instant::now() + rand::random_range(LIFETIMES))
+    }
+
+    pub(crate) fn has_passed(self) -> bool {
+        Instant::now() >= self.0
+    }
+}
 
 /// The idle connections of one destination.
 pub(crate) struct IdleConnectionPool<T>(Mutex<Vec<(T, Instant, SemaphorePermit<'static>)>>);
@@ -39,8 +56,11 @@ impl<T: Send + 'static> IdleConnectionPool<T> {
         Some(connections.remove(index).0)
     }
 
-    /// Keeps a connection for a while, or closes it if the process keeps too many already.
-    pub(crate) fn put(self: &Arc<Self>, connection: T) {
+    /// Keeps a connection for a while, or closes it if it has expired or the process keeps too many already.
+    pub(crate) fn put(self: &Arc<Self>, expiry: ConnectionExpiry, connection: T) {
+        if expiry.has_passed() {
+            return;
+        }
         let Ok(slot) = SLOTS.try_acquire() else { return };
         let mut connections = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if connections.len() >= IDLE_CONNECTIONS_MAX {
@@ -63,10 +83,20 @@ mod tests {
     use super::*;
 
     #[tokio::test]
+    async fn expired_connection_is_not_kept() {
+        let idle = Arc::<IdleConnectionPool<&str>>::default();
+
+        idle.put(ConnectionExpiry::from_now(), "new");
+        idle.put(ConnectionExpiry(Instant::now()), "old");
+
+        assert_eq!([idle.take(|_| true), idle.take(|_| true)], [Some("new"), None]);
+    }
+
+    #[tokio::test]
     async fn full_pool_closes_oldest_connection() {
         let idle = Arc::<IdleConnectionPool<usize>>::default();
 
-        (0..=IDLE_CONNECTIONS_MAX).for_each(|connection| idle.put(connection));
+        (0..=IDLE_CONNECTIONS_MAX).for_each(|connection| idle.put(ConnectionExpiry::from_now(), connection));
 
         assert_eq!(idle.take(|connection| *connection == 0), None);
         assert_eq!(idle.take(|connection| *connection == 1), Some(1));

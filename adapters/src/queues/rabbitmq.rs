@@ -295,7 +295,7 @@ impl ExchangePublisher {
         if is_blocked {
             self.alarm.watch_blocked_connection(connection);
         } else if confirmed.is_ok() && connection.is_open() {
-            self.idle.put((server, connection));
+            self.idle.put(connection.expiry, (server, connection));
         }
         let Ok(confirmed) = confirmed else {
             if is_blocked {

@@ -15,6 +15,8 @@ mod fuzz;
 #[cfg(test)]
 mod tests;
 
+/// Some Windows programs write this before JSON.
+pub(crate) const BYTE_ORDER_MARK: &str = "\u{feff}";
 /// The maximum number of steps in a path. Each step scans the value that the previous step selected, so the limit
 /// bounds the cost of a lookup.
 const STEPS_MAX: usize = 16;
@@ -191,7 +193,12 @@ pub(crate) fn find_all_in_payload<'a, 'p>(
 
 /// Returns the text to parse as JSON. A byte order mark is skipped, as RFC 8259 allows.
 pub(crate) fn json_text(payload: &[u8]) -> Result<&str, Utf8Error> {
-    str::from_utf8(payload).map(|text| text.strip_prefix('\u{feff}').unwrap_or(text))
+    str::from_utf8(payload).map(without_bom)
+}
+
+/// Removes a leading byte order mark, which the JSON parsers of databases reject.
+pub(crate) fn without_bom(text: &str) -> &str {
+    text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text)
 }
 
 /// Returns the member of an object with this key, or the element of an array if the key is an index.

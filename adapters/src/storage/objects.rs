@@ -66,8 +66,8 @@ pub(super) const KEY: FieldSpec = FieldSpec {
 /// The setting for the size of a batch.
 pub(super) const BATCHES: FieldSpec = batch::field_spec(r#"{"events":"2000","bytes":"8MiB","wait":"1m"}"#);
 /// Describes how an object store detects duplicates.
-pub(super) const DEDUPLICATION: &str = "a batch's object name contains a digest of its content, so a retry writes to the same object; if each event \
-     has its own object, a retry overwrites that object if the store allows it";
+pub(super) const DEDUPLICATION: &str = "a batch's object name contains a digest of its content, so a retry of the same batch writes to the same object; \
+     if each event has its own object, a retry overwrites that object if the store allows it";
 
 /// Returns `settings.key` if the template has `{tenant}`, which nodes with data format 2 reject.
 pub(super) fn field_requiring_format_3(settings: &FieldValues) -> Option<&'static str> {

@@ -19,13 +19,15 @@ use crate::adapter::{Adapter, DestinationClient, EventSendResult, OutgoingEvent,
 use crate::auth::google::{self, GoogleAccount, federation};
 use crate::auth::tokens;
 use crate::cells::{self, CellValue, ColumnKind, ColumnTypes};
+use crate::envelope::is_json_content_type;
 use crate::http::endpoint;
 use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
 use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
 use crate::quote;
 use crate::rules::{OTHER_CODE, OutcomeRule};
 use crate::settings::InvalidField;
-use crate::settings::columns::ColumnMapping;
+use crate::settings::columns::{ColumnMapping, EventPart};
+use crate::settings::path::{BYTE_ORDER_MARK, without_bom};
 use crate::settings::value_type::{TextFormat, ValueType};
 use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, columns, template};
@@ -334,7 +336,17 @@ impl BigQueryApi {
     fn encode_row(&self, dispatch: &OutgoingEvent<'_>, types: &ColumnTypes) -> Result<String, SendError> {
         let row = cells::build_row(&self.columns, types, dispatch, |at| at.to_string())?;
         let mut members = Vec::new();
-        for (column, cell) in self.columns.keys().zip(row) {
+        for ((column, part), mut cell) in self.columns.iter().zip(row) {
+            // The types are known only if a column stores a field. Otherwise, any column may be a `JSON` column.
+            if let (EventPart::Payload, CellValue::Text(text)) = (part, &mut cell)
+                && text.starts_with(BYTE_ORDER_MARK)
+                && types.get(column).map_or_else(
+                    || is_json_content_type(dispatch.content_type),
+                    |known| known.kind == ColumnKind::Json,
+                )
+            {
+                *text = without_bom(text).to_owned();
+            }
             // BigQuery rejects null for an array, and stores an omitted array as an empty one.
             let is_array = types
                 .get(column)

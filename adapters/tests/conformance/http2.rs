@@ -130,7 +130,7 @@ async fn header_size_limit_matches_http1() {
     }
 }
 
-/// An HTTP/2 response that makes the client fall back to HTTP/1.1. The frames are built manually, because no HTTP/2
+/// An HTTP/2 response that the client cannot use as a result. The frames are built manually, because no HTTP/2
 /// library would send the `Upgrade` variant.
 #[derive(Clone, Copy, Debug)]
 enum Http2Quirk {
@@ -140,6 +140,8 @@ enum Http2Quirk {
     Http1Required,
     /// A stream reset with the code `REFUSED_STREAM`.
     Refused,
+    /// Status 200 for the first request, and then an invalid frame, for which the client ends the connection.
+    LaterInvalidFrame,
 }
 
 impl Http2Quirk {
@@ -148,6 +150,8 @@ impl Http2Quirk {
             Self::Upgrade => (1, 0x5, b"\x88\x00\x07upgrade\x02h2"),
             Self::Http1Required => (3, 0, &[0, 0, 0, 0xd]),
             Self::Refused => (3, 0, &[0, 0, 0, 7]),
+            Self::LaterInvalidFrame if stream == [0, 0, 0, 1] => (1, 0x5, b"\x88"),
+            Self::LaterInvalidFrame => (6, 0, &[0]),
         };
         let length = u8::try_from(payload.len()).unwrap();
         [&[0, 0, length, kind, flags], &stream[..], payload].concat()
@@ -239,4 +243,18 @@ async fn remembers_fallback_to_http1() {
         expected.extend([b"1", b"2", b"3"].map(|body| ("HTTP/1.1", body.to_vec())));
         assert_eq!(*seen.lock().unwrap(), expected, "{quirk:?}");
     }
+}
+
+#[tokio::test]
+async fn no_resend_after_invalid_frame() {
+    let seen = RequestLog::default();
+    let address = start_quirky_receiver(Http2Quirk::LaterInvalidFrame, Arc::clone(&seen)).await;
+    let url = format!("https://hooks.example:{}/", address.port());
+    let link = open_webhook(&url, &tls::network_trusting(&[CERTIFICATE], "hooks.example"));
+    assert_eq!(send_sample_event(&*link).await.fault, None);
+
+    let reply = send_sample_event(&*link).await;
+
+    assert!(reply.fault.is_some(), "{reply:?}");
+    assert_eq!(seen.lock().unwrap().len(), 2);
 }

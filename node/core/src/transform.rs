@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use pushrail_adapters::json_check::JsonCheck;
 use pushrail_adapters::webhooks::overrides::RequestOverrides;
 use pushrail_adapters::webhooks::secret_url;
 use pushrail_model::destination::DestinationSpec;
@@ -64,6 +65,12 @@ pub(crate) async fn run(
     events: Vec<ScriptEvent>,
 ) -> Vec<Result<TransformOutput, ScriptError>> {
     let target = script_target(spec);
+    // A script receives invalid JSON as a string, and `{...data}` turns that into valid JSON without the fields.
+    let json_check = JsonCheck::from_spec(spec);
+    let json_errors: Vec<_> = events
+        .iter()
+        .map(|event| json_check?.find_error(&event.content_type, &event.payload))
+        .collect();
     let outputs = scripts
         .run_transform(tenant, &spec.transform, &target, events)
         .await;
@@ -77,7 +84,16 @@ pub(crate) async fn run(
         }),
         Ok(()) | Err(_) => Ok(output),
     };
-    outputs.into_iter().map(|output| output.and_then(check)).collect()
+    let results = outputs.into_iter().zip(json_errors);
+    results
+        .map(|(output, json_error)| match json_error {
+            Some(summary) if !output.as_ref().is_ok_and(|output| output.cancel) => Err(ScriptError::Failed {
+                summary,
+                message: String::new(),
+            }),
+            Some(_) | None => output.and_then(check),
+        })
+        .collect()
 }
 
 /// Converts a stored event and its decoded payload to the form that scripts receive.

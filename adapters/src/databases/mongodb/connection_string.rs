@@ -75,7 +75,7 @@ pub(super) struct MongoServerConfig {
     pub(super) tls: TlsMode,
     /// The DNS service to look up. It is set only for a `mongodb+srv` URL.
     pub(super) service: Option<DnsService>,
-    hosts: Vec<String>,
+    pub(super) hosts: Vec<String>,
     hosts_max: usize,
     /// The percent-decoded value of each option, keyed by the option's lower-case name.
     options: BTreeMap<String, String>,

@@ -10,7 +10,7 @@ use crate::databases::mongodb::{payload, unsendable_error};
 use crate::envelope;
 use crate::net::SendError;
 use crate::settings::columns::{self, ColumnMapping, EventPart};
-use crate::settings::path::PayloadValue;
+use crate::settings::path::{PayloadValue, without_bom};
 
 /// MongoDB's limit on a document.
 const DOCUMENT_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -56,7 +56,11 @@ pub(super) fn from_event(
     }
     match std::str::from_utf8(&dispatch.body) {
         Ok(text) => {
-            let bson = if as_text { None } else { payload::to_bson(text) };
+            let bson = if as_text {
+                None
+            } else {
+                payload::to_bson(without_bom(text))
+            };
             append(&mut document, "payload", bson.unwrap_or_else(|| text.into()))?;
         }
         Err(_) => {

@@ -137,7 +137,8 @@ fn certificate_auth_omits_password_and_source() {
 #[test]
 fn connection_pools_fit_relay_limit() {
     for hosts in 1..=100 {
-        let connections = hosts * (1 + pool_size(hosts) as usize);
+        let clients = if hosts <= RENEWED_HOSTS_MAX { 2 } else { 1 };
+        let connections = clients * hosts * (1 + pool_size(hosts) as usize);
 
         assert!(
             connections < crate::net::relay::SOCKS_CONNECTIONS_MAX,
@@ -252,4 +253,15 @@ fn fuzz_driver_gets_only_allowed_options() {
             );
             assert_eq!((parsed.min_pool_size, parsed.max_pool_size), (None, None));
         });
+}
+
+#[test]
+fn json_with_byte_order_mark_becomes_document() {
+    let event = sample_event("evt_1", b"\xef\xbb\xbf{}");
+
+    let [parsed, text] =
+        [false, true].map(|as_text| document::from_event(&event, as_text, &ColumnMapping::new()).unwrap());
+
+    assert!(parsed.get_document("payload").unwrap().is_empty());
+    assert_eq!(text.get_str("payload").unwrap(), "\u{feff}{}");
 }

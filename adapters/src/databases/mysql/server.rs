@@ -11,6 +11,7 @@ use super::{PORT, rules};
 use crate::adapter::SendFault;
 use crate::databases;
 use crate::databases::buffers::ConnectionBuffers;
+use crate::net::idle::ConnectionExpiry;
 use crate::net::relay::calls::RelayClient;
 use crate::net::stream::{StreamConnector, TlsMode};
 use crate::net::{OutboundNetwork, SendError, client_certificate, root_cause_message};
@@ -61,6 +62,7 @@ pub(super) struct MySqlServer {
 
 /// An open connection. Dropping it closes the socket, even during a statement.
 pub(super) struct Connection {
+    pub(super) expiry: ConnectionExpiry,
     pub(super) client: Conn,
     pub(super) buffers: ConnectionBuffers,
     pub(super) remote: String,
@@ -235,6 +237,7 @@ impl MySqlServer {
             match client.query_drop(lock_limits).await {
                 Err(error) if error.is_fatal() => Err(error),
                 Ok(()) | Err(_) => Ok(Connection {
+                    expiry: ConnectionExpiry::from_now(),
                     client,
                     buffers: ConnectionBuffers::default(),
                     remote,

@@ -66,3 +66,21 @@ fn counts_existing_rows_despite_triggers() {
         );
     }
 }
+
+#[test]
+fn only_json_column_loses_byte_order_mark() {
+    for (kind, expected) in [
+        (cells::ColumnKind::Json, "{}"),
+        (cells::ColumnKind::Text(None), "\u{feff}{}"),
+    ] {
+        let column = cells::ColumnType {
+            declared: String::new(),
+            kind,
+            is_required: false,
+        };
+
+        let parameter = types::to_parameter(CellValue::Text("\u{feff}{}".to_owned()), Some(&column));
+
+        assert_eq!(parameter, mysql_async::Value::from(expected));
+    }
+}

@@ -4,6 +4,7 @@
 use mysql_async::prelude::Queryable as _;
 use mysql_async::{Conn, Error, Row, Value};
 
+use crate::adapter::OutgoingEvent;
 use crate::cells::number::NumericType;
 use crate::cells::time::{TimeFormat, TimeType};
 use crate::cells::{
@@ -11,7 +12,8 @@ use crate::cells::{
 };
 use crate::databases::mysql::server::column_text;
 use crate::quote::mysql_identifier as quoted;
-use crate::settings::columns::{self, ColumnMapping};
+use crate::settings::columns::{ColumnMapping, EventPart};
+use crate::settings::path::{BYTE_ORDER_MARK, without_bom};
 
 /// The errors for a statement that timed out or was cancelled, and that may therefore succeed later.
 const INTERRUPTED: [u16; 4] = [1205, 1317, 1969, 3024];
@@ -21,14 +23,20 @@ pub(super) async fn query_column_types(
     client: &mut Conn,
     table: &str,
     columns: &ColumnMapping,
+    batch: &[OutgoingEvent<'_>],
 ) -> Result<ColumnTypes, Error> {
     let mut types = ColumnTypes::new();
-    if !columns::has_payload_fields(columns) {
+    // The type of the payload's own column matters only for removing a byte order mark.
+    let has_bom = batch
+        .iter()
+        .any(|event| event.body.starts_with(BYTE_ORDER_MARK.as_bytes()));
+    let needs_type = |part: &EventPart| part.path().is_some() || (has_bom && *part == EventPart::Payload);
+    if !columns.values().any(needs_type) {
         return Ok(types);
     }
     let rows: Vec<Row> = client.query(format!("SHOW FULL COLUMNS FROM {table}")).await?;
     let mut definition: Option<String> = None;
-    for (column, _) in columns.iter().filter(|(_, part)| part.path().is_some()) {
+    for (column, _) in columns.iter().filter(|(_, part)| needs_type(part)) {
         let name = column.to_lowercase();
         let Some(row) = rows
             .iter()
@@ -71,6 +79,11 @@ pub(super) fn to_parameter(cell: CellValue, column_type: Option<&ColumnType>) ->
     let Some(text) = cell.into_text() else {
         return Value::NULL;
     };
+    if column_type.is_some_and(|column_type| column_type.kind == ColumnKind::Json)
+        && text.starts_with(BYTE_ORDER_MARK)
+    {
+        return without_bom(&text).into();
+    }
     // A `BIT` column would store the bytes of a string.
     let is_bits = column_type.is_some_and(|column_type| column_type.declared.starts_with("bit("));
     match text.parse::<u64>() {

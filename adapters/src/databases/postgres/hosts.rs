@@ -21,6 +21,7 @@ use super::{PORT, SPEC, rules};
 use crate::adapter::{SendFault, SendResult};
 use crate::databases;
 use crate::databases::buffers::ConnectionBuffers;
+use crate::net::idle::ConnectionExpiry;
 use crate::net::relay::calls::{RelayClient, loopback_error};
 use crate::net::stream::TlsMode;
 use crate::net::{OutboundNetwork, SendError, client_certificate, root_cause_message, trust};
@@ -44,6 +45,7 @@ pub(super) struct PostgresHosts {
 
 /// An open connection. Dropping it closes the socket, even during a statement.
 pub(super) struct Connection {
+    pub(super) expiry: ConnectionExpiry,
     pub(super) client: Client,
     pub(super) schemas: SchemaCache,
     pub(super) buffers: ConnectionBuffers,
@@ -173,6 +175,7 @@ impl PostgresHosts {
             let (client, socket) = connected.map_err(|error| convert_driver_error(&server, &error))?;
             let closed = CancellationToken::new();
             let connection = Connection {
+                expiry: ConnectionExpiry::from_now(),
                 client,
                 schemas: SchemaCache::default(),
                 buffers: ConnectionBuffers::default(),
@@ -246,7 +249,7 @@ pub(super) fn convert_driver_error(server: &str, error: &Error) -> SendError {
         "; to connect without TLS, add `?sslmode=disable` to the URL, which leaves the password and events \
              unencrypted"
     } else {
-        ""
+        error.as_db_error().map_or("", rules::nul_hint)
     };
     SendError {
         fault,

@@ -16,6 +16,7 @@ use crate::cells::{self, CellValue, ColumnTypes};
 use crate::net::SendError;
 use crate::quote::postgres_identifier as quoted;
 use crate::settings::columns::{self, ColumnMapping, EventPart};
+use crate::settings::path::without_bom;
 use crate::settings::template;
 use crate::settings::upsert_key::UpsertKey;
 
@@ -318,6 +319,9 @@ impl<'a> BatchInsert<'a> {
             for (&(part, encoding), text) in columns.iter().zip(row) {
                 let value = match (part, encoding) {
                     (EventPart::Payload, ParameterEncoding::Bytes) => Some(dispatch.body.as_ref()),
+                    (EventPart::Payload, ParameterEncoding::Json) => {
+                        text.as_deref().map(|json| without_bom(json).as_bytes())
+                    }
                     _ => text.as_deref().map(str::as_bytes),
                 };
                 parameters.push(SqlParameter { value, encoding });

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use crate::adapter::SendFault;
 use crate::net::SendError;
+use crate::net::idle::ConnectionExpiry;
 use crate::net::stream::AsyncStream;
 use crate::queues::kafka::compression::Compression;
 use crate::queues::kafka::rules;
@@ -62,6 +63,7 @@ pub(super) struct TopicMetadata {
 
 /// An open connection.
 pub(super) struct BrokerConnection {
+    pub(super) expiry: ConnectionExpiry,
     pub(super) broker: BrokerAddress,
     io: Box<dyn AsyncStream>,
     count: i32,
@@ -76,6 +78,7 @@ impl BrokerConnection {
     /// Wraps a new stream. The first call must be [`Self::negotiate_versions`].
     pub(super) fn new(broker: BrokerAddress, io: Box<dyn AsyncStream>) -> Self {
         Self {
+            expiry: ConnectionExpiry::from_now(),
             broker,
             io,
             count: 0,

@@ -59,7 +59,7 @@ impl BrokerPool {
         };
         let called = timeout_at(until, called).await;
         let (response, connection) = called.map_err(|_| self.timeout_error(Some(broker)))??;
-        self.idle.put(connection);
+        self.idle.put(connection.expiry, connection);
         Ok(response)
     }
 

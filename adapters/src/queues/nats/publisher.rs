@@ -171,7 +171,7 @@ impl JetStreamPublisher {
         }
         let reply = to_send_result(&connection.remote, responses);
         if connection.is_reusable() {
-            self.idle.put((server, connection));
+            self.idle.put(connection.expiry, (server, connection));
         }
         Ok(reply)
     }

@@ -15,6 +15,7 @@ use url::Url;
 
 use crate::adapter::SendFault;
 use crate::net::SendError;
+use crate::net::idle::ConnectionExpiry;
 use crate::net::stream::{AsyncStream, PlainConnection, StreamConnector, TlsMode};
 use crate::queues::nats::login::NatsCredential;
 use crate::queues::nats::message::{MessageIdFormat, NatsMessage};
@@ -71,6 +72,7 @@ enum ServerOp {
 
 /// An open connection.
 pub(super) struct NatsConnection {
+    pub(super) expiry: ConnectionExpiry,
     io: BufReader<Box<dyn AsyncStream>>,
     pub(super) remote: String,
     info: ServerInfo,
@@ -142,6 +144,7 @@ impl NatsConnection {
             })?;
         let inbox = URL_SAFE_NO_PAD.encode(rand::rng().random::<[u8; 12]>());
         let mut connection = Self {
+            expiry: ConnectionExpiry::from_now(),
             io: BufReader::new(io),
             remote,
             info,

@@ -14,6 +14,8 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+use crate::net::idle::ConnectionExpiry;
+
 /// The heartbeat timeout.
 const HEARTBEAT_SECS: u16 = 30;
 /// How long the driver has to close a connection gracefully before the socket is shut down. The driver itself would
@@ -24,6 +26,7 @@ const BLOCKED_POLL: Duration = Duration::from_millis(100);
 
 /// A connection, which closes when it is dropped.
 pub(super) struct AmqpConnection {
+    pub(super) expiry: ConnectionExpiry,
     /// The channel, which is in confirm mode.
     pub(super) channel: Channel,
     pub(super) remote: String,
@@ -82,6 +85,7 @@ impl AmqpConnection {
         let channel = connection.create_channel().await?;
         channel.confirm_select(ConfirmSelectOptions::default()).await?;
         Ok(Self {
+            expiry: ConnectionExpiry::from_now(),
             channel,
             remote,
             connection,

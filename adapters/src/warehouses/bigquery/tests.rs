@@ -113,3 +113,20 @@ fn unknown_reason_is_transient_unless_4xx() {
 fn project_defaults_to_key_file() {
     assert!(open_google_client("bigquery", r#"{"dataset":"d","table":"t"}"#).is_ok());
 }
+
+#[test]
+fn only_known_string_column_keeps_byte_order_mark() {
+    for (name, declared, is_kept) in [
+        ("payload", "JSON", false),
+        ("payload", "STRING", true),
+        ("other", "STRING", false),
+    ] {
+        let kind = test_api();
+        let table = format!(r#"{{"schema":{{"fields":[{{"name":"{name}","type":"{declared}"}}]}}}}"#);
+        let types = schema::parse_column_types(&kind.columns, table.as_bytes());
+
+        let row = kind.encode_row(&sample_event("evt_1", b"\xef\xbb\xbf{}"), &types);
+
+        assert_eq!(row.unwrap().contains(BYTE_ORDER_MARK), is_kept, "{table}");
+    }
+}

@@ -13,6 +13,7 @@ use crate::adapter::OutgoingEvent;
 use crate::cells::{self, ColumnTypes};
 use crate::net::SendError;
 use crate::settings::columns::{self, ColumnMapping, EventPart};
+use crate::settings::path::without_bom;
 use crate::warehouses::join_json;
 
 /// How the values of each configured column are written.
@@ -152,8 +153,10 @@ impl RowLayout {
                 .map_err(cells::unsendable_error)?;
             let value = match (text, encoding) {
                 (Some(number), ColumnEncoding::Seconds) => number,
-                (Some(json), ColumnEncoding::Nested | ColumnEncoding::Json) if is_object_or_array(&json) => {
-                    json
+                (Some(json), ColumnEncoding::Nested | ColumnEncoding::Json)
+                    if is_object_or_array(without_bom(&json)) =>
+                {
+                    without_bom(&json).to_owned()
                 }
                 (text, _) => Value::from(text).to_string(),
             };

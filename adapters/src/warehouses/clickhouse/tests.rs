@@ -191,3 +191,16 @@ fn column_must_map_to_known_event_part() {
     assert_eq!(invalid[0].field, "settings.columns.x");
     assert!(invalid[0].reason.contains("id, type, time"));
 }
+
+#[test]
+fn only_json_column_loses_byte_order_mark() {
+    for (declared, expected) in [("JSON", "{}"), ("String", "\"\u{feff}{}\"")] {
+        let columns = default_columns();
+        let table = format!(r#"{{"name":"payload","type":"{declared}"}}"#);
+        let layout = RowLayout::from_describe_table_response(&columns, table.as_bytes());
+
+        let row = layout.encode_row(&columns, &sample_event("evt_1", b"\xef\xbb\xbf{}"));
+
+        assert!(row.unwrap().contains(&format!(r#""payload":{expected}"#)));
+    }
+}
