@@ -29,6 +29,20 @@ pub(super) fn error_code(error: &DbError) -> String {
     }
 }
 
+/// Returns a suffix for the error's description if a NUL character caused it. Both codes also have other causes.
+pub(super) fn nul_hint(error: &DbError) -> &'static str {
+    let is_nul = match error.code().code() {
+        "22021" => error.message().contains("0x00"),
+        "22P05" => error.detail().is_some_and(|detail| detail.contains(r"\u0000")),
+        _ => false,
+    };
+    if is_nul {
+        r"; PostgreSQL cannot store the NUL character (\u0000) in text or jsonb"
+    } else {
+        ""
+    }
+}
+
 /// Returns the code by which the rules classify a SQLSTATE. PgBouncer uses 08P01 for all of its own errors, so those
 /// are told apart by their message.
 pub(super) fn code_for_sqlstate<'a>(state: &'a str, message: &str) -> &'a str {

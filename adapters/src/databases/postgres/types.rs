@@ -2,6 +2,7 @@
 
 use tokio_postgres::{Client, Error};
 
+use super::rules::nul_hint;
 use super::table::query_catalog;
 use crate::adapter::SendFault;
 use crate::cells::number::NumericType;
@@ -75,9 +76,10 @@ pub(super) fn rejected_field_error(columns: &ColumnMapping, error: &Error) -> Op
     let index = number.parse::<usize>().ok()?.checked_sub(1)?;
     let (column, part) = columns.iter().nth(index.checked_rem(columns.len())?)?;
     let path = part.path()?;
+    let hint = nul_hint(error);
     Some(SendError {
         fault: SendFault::FieldRejected,
-        detail: format!("{path} does not fit the column `{column}`: the server returned error {code}"),
+        detail: format!("{path} does not fit the column `{column}`: the server returned error {code}{hint}"),
     })
 }
 
