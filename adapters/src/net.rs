@@ -447,7 +447,7 @@ pub(crate) fn classify_connect_error(error: &ConnectError) -> SendFault {
         ConnectError::Connect { .. }
         | ConnectError::ProxyUnreachable { .. }
         | ConnectError::TunnelFailed(_) => SendFault::Connect,
-        ConnectError::TimedOut(_) => SendFault::ConnectTimeout,
+        ConnectError::LookupTimedOut(_) | ConnectError::TimedOut(_) => SendFault::ConnectTimeout,
     }
 }
 

@@ -60,6 +60,9 @@ pub(crate) enum ConnectError {
     /// The proxy did not open a tunnel.
     #[error(transparent)]
     TunnelFailed(#[from] TunnelError),
+    /// The time for connecting ran out during the lookup of this name.
+    #[error("the DNS lookup of {0} did not answer in time")]
+    LookupTimedOut(String),
     /// Name resolution, connecting and the TLS handshake together exceeded the time limit.
     #[error("could not connect within {0:?}")]
     TimedOut(Duration),
@@ -146,7 +149,7 @@ impl TcpConnector {
     ) -> Result<Vec<SocketAddr>, ConnectError> {
         let wait = deadline.saturating_duration_since(Instant::now()) / LOOKUP_WAIT_DIVISOR;
         let found = timeout_at(deadline, self.resolver.resolve_allowed(host, wait)).await;
-        let found = found.map_err(|_| ConnectError::TimedOut(self.limit))??;
+        let found = found.map_err(|_| ConnectError::LookupTimedOut(host.to_owned()))??;
         let mut addresses = interleave_address_families(&found, port);
         self.silent.sort_unresponsive_last(&mut addresses);
         Ok(addresses)
@@ -162,7 +165,7 @@ impl TcpConnector {
         let ((stream, address), through) = match &self.proxy {
             None => (race_connections(addresses).await?, String::new()),
             Some(proxy) => {
-                let proxies = self.resolve_proxy(proxy).await?;
+                let proxies = self.resolve_proxy(proxy, deadline).await?;
                 let tunnel = tunnel_to_first_reachable(proxy, &proxies, addresses, deadline).await?;
                 (tunnel, format!(" through {proxy}"))
             }
@@ -179,9 +182,14 @@ impl TcpConnector {
 
     /// Resolves the proxy's addresses, once per connection and with the usual lookup limits. The address guard does not
     /// apply, because the proxy belongs to the operator and is usually on a private network.
-    async fn resolve_proxy(&self, proxy: &EgressProxy) -> Result<Vec<SocketAddr>, ConnectError> {
+    async fn resolve_proxy(
+        &self,
+        proxy: &EgressProxy,
+        deadline: Instant,
+    ) -> Result<Vec<SocketAddr>, ConnectError> {
         let (host, port) = proxy.host_and_port();
-        let found = self.resolver.resolve_unguarded(host).await;
+        let found = timeout_at(deadline, self.resolver.resolve_unguarded(host)).await;
+        let found = found.map_err(|_| ConnectError::LookupTimedOut(format!("the proxy {host}")))?;
         let found = found.map_err(|error| proxy_unreachable_error(proxy, error.into()))?;
         Ok(interleave_address_families(&found, port))
     }

@@ -160,6 +160,12 @@ pub(super) async fn wait_for_progress(api: &ApiClient) {
             .await;
         }
     }
+    let request = v1::ListAttemptsRequest {
+        tenant: "lookups".to_owned(),
+        ..Default::default()
+    };
+    let attempts = format!("{:?}", api.attempts().list(request).await.unwrap());
+    assert!(attempts.contains("did not answer in time"), "{attempts}");
     for (tenant, _) in working {
         let request = v1::ListAttemptsRequest {
             tenant: tenant.to_owned(),
