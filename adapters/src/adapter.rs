@@ -31,6 +31,9 @@ pub(crate) const EMPTY_BODY: &str = "empty body";
 pub(crate) const EVENT_TOO_LARGE: &str = "event too large";
 pub(crate) const NO_UPSERT_KEY: &str = "NoUpsertKey";
 
+/// The start of the detail if a token service did not respond. The fault is then that of the connection.
+pub(crate) const TOKEN_REQUEST_FAILED: &str = "the token request failed: ";
+
 /// A destination type. Each type has one static instance, which is listed in [`crate::registry`].
 pub trait Adapter: Send + Sync {
     /// Returns the type's description: its fields, batch limits and rules.

@@ -6,8 +6,20 @@ use std::fmt;
 
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Outcome};
 
-use crate::adapter::{SendFault, SendResult};
+use crate::adapter::{SendFault, SendResult, TOKEN_REQUEST_FAILED};
 use crate::spec::AdapterSpec;
+
+/// The explanations of a failed token request. Stored attempts are recognized by these texts, so do not reword them.
+pub(crate) const TOKEN_DENIED: &str =
+    "the identity provider refused to issue an access token for this credential";
+pub(crate) const TOKEN_UNAVAILABLE: &str = "the identity provider cannot issue access tokens at the moment";
+const TOKEN_UNANSWERED: &str = "the identity provider could not be reached or did not respond";
+
+/// Returns whether the request that failed was the one for an access token, and not the one to the receiver.
+pub fn is_token_failure(outcome: &Outcome) -> bool {
+    let explanations = [TOKEN_DENIED, TOKEN_UNAVAILABLE, TOKEN_UNANSWERED];
+    matches!(outcome, Outcome::Failed(failure) if explanations.contains(&failure.why.as_str()))
+}
 
 /// Returns the failure for a destination type that this version does not know. It is transient, because a newer node
 /// created the destination, and the shard's next owner may know the type.
@@ -298,7 +310,15 @@ pub const fn throttle_rule(code: &'static str, explanation: &'static str) -> Out
 /// [`crate::retry_statuses::classify_send_result`], which also applies the destination's settings.
 pub fn classify_send_result(spec: &AdapterSpec, reply: &SendResult) -> Outcome {
     let rule = spec.rules().find(|rule| rule.condition.matches(reply));
-    rule.expect("the last base rule matches every reply").outcome()
+    let mut outcome = rule.expect("the last base rule matches every reply").outcome();
+    // The rules for connections also classify a token request, but their explanations blame the destination.
+    if let Outcome::Failed(failure) = &mut outcome
+        && reply.observed.detail.starts_with(TOKEN_REQUEST_FAILED)
+        && reply.was_sent()
+    {
+        TOKEN_UNANSWERED.clone_into(&mut failure.why);
+    }
+    outcome
 }
 
 impl OutcomeRule {

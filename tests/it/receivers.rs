@@ -46,6 +46,8 @@ const CURL_DELIVERS: &[Case] = &[
     ("nginx-rsa", "", NOTHING_IN_COMMON),
     ("nginx-p521", "", NOTHING_IN_COMMON),
     ("nginx-p521-curve", "", NOTHING_IN_COMMON),
+    ("nginx-pss-key", "", "RSA-PSS keys are not supported"),
+    ("nginx-pss-signature", "", "without PSS padding"),
     ("nginx-sha512", "", "reissue it with SHA-256"),
     ("nginx-sha512", "trust=ca_and_sha512", ARRIVES),
     ("nginx-common-name", "", "has no `subjectAltName`"),
@@ -61,6 +63,7 @@ const CURL_DELIVERS: &[Case] = &[
 
 const CURL_FAILS: &[Case] = &[
     ("nginx-plain", "", "does not use TLS on this port"),
+    ("nginx-reversed-dates", "", "ends before it starts"),
     ("nginx-no-chain", "", "send its intermediate"),
     ("nginx-self-signed", "", "is self-signed"),
     ("nginx-other-name", "", "no certificate for this host"),
@@ -116,6 +119,29 @@ async fn webhook_arrives_or_attempt_names_remedy() {
             wrong.map_or(Ok(()), |attempt| Err(format!("{attempt:?}")))
         })
         .await;
+    }
+    assert_token_failures_are_named(&env, &servers).await;
+}
+
+/// Uses a server without TLS as the token service, which fails the handshake or returns no token.
+async fn assert_token_failures_are_named(env: &TestEnv, servers: &Servers) {
+    for (id, options) in [("token-tls", ""), ("token-empty", "scheme=http")] {
+        let (provider, _) = servers.destination_and_curl_command("nginx-plain", options);
+        let url = &provider["settings"]["url"];
+        let destination = json!({
+            "kind": "webhook",
+            "settings": { "url": url, "token_url": url },
+            "credential": { "client_id": "pushrail", "client_secret": "kq2Vr8sWbN" },
+        });
+
+        let attempt = deliver(env, id, destination, 1).await.remove(0);
+
+        assert!(
+            attempt.detail.starts_with("the token request failed"),
+            "{attempt:?}"
+        );
+        assert_eq!(attempt.request, None);
+        assert!(attempt.failure.unwrap().why.starts_with("the identity provider"));
     }
 }
 

@@ -23,4 +23,12 @@ issue sha512 P-256 ca "${named[@]}" -sha512
 issue no_chain P-256 intermediate "${named[@]}"
 issue common_name P-256 ca "${leaf[@]}"
 issue client P-256 ca "${leaf[@]}"
+openssl genpkey -quiet -algorithm RSA-PSS -out pss_key.key
+issue pss_key - ca "${named[@]}"
+cp rsa.key rsa_intermediate.key
+issue rsa_intermediate - ca
+issue pss_signature P-256 rsa_intermediate "${named[@]}" -sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:max
+cat rsa_intermediate.crt >>pss_signature.crt
+openssl req -new -key server.key -subj /CN=127.0.0.1 "${named[@]}" |
+  openssl x509 -req -copy_extensions copy -CA ca.crt -CAkey ca.key -days -1 -out reversed_dates.crt
 cat ca.crt sha512.crt >ca_and_sha512.crt

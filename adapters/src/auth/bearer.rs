@@ -121,7 +121,11 @@ impl BearerAuth {
         advice: &[KnownTokenError],
         now: Timestamp,
     ) -> Result<AccessToken, SendError> {
-        let mut response = self.connections.send(request, RESPONSE_BYTES_MAX).await?;
+        let mut response = self
+            .connections
+            .send(request, RESPONSE_BYTES_MAX)
+            .await
+            .map_err(tokens::describe_network_error)?;
         if let Some(granted) = parse_access_token(&response, now) {
             self.add_masked_token(&granted.token);
             return Ok(granted);

@@ -131,7 +131,10 @@ pub(crate) async fn request_token(
         headers,
         body: Bytes::from(form),
     };
-    let response = connections.send(request, RESPONSE_BYTES_MAX).await?;
+    let response = connections
+        .send(request, RESPONSE_BYTES_MAX)
+        .await
+        .map_err(tokens::describe_network_error)?;
     if response.status.is_success()
         && let Ok(token) = serde_json::from_slice::<TokenResponse>(&response.excerpt)
         && !token.access_token.trim().is_empty()
@@ -141,12 +144,27 @@ pub(crate) async fn request_token(
     }
     let body = redactor.redact_body(&response.excerpt, response.excerpt_cut);
     let body = pushrail_model::json::parse_object(body).unwrap_or_default();
-    let error =
+    let [code, description] =
         ["error", "error_description"].map(|name| body.get(name).and_then(Value::as_str).unwrap_or_default());
+    let mut error = tokens::classify_error(response.status, format!("{code} {description}").trim());
+    if response.status.is_success() && !is_denial_code(code) {
+        error.fault = SendFault::Code(tokens::UNAVAILABLE.to_owned());
+    }
     Err(TokenFailure {
-        error: tokens::classify_error(response.status, error.join(" ").trim()),
+        error,
         status: Some(response.status),
     })
+}
+
+/// Returns whether an error is shaped like OAuth's codes, such as `invalid_client`, and does not describe an outage.
+/// In a 2xx response, any other text may come from a gateway.
+fn is_denial_code(code: &str) -> bool {
+    const OUTAGE_WORDS: [&str; 5] = ["gateway", "internal", "server", "timeout", "unavailable"];
+    let is_word = |word: &str| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_lowercase());
+    code.contains('_')
+        && code
+            .split('_')
+            .all(|word| is_word(word) && !OUTAGE_WORDS.contains(&word))
 }
 
 /// Builds the `authorization` header for a token.

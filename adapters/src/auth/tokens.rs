@@ -10,9 +10,9 @@ use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::timeout;
 use tracing::warn;
 
-use crate::adapter::SendFault;
+use crate::adapter::{SendFault, TOKEN_REQUEST_FAILED};
 use crate::net::SendError;
-use crate::rules::{OutcomeClass, OutcomeRule, RuleCondition, rule_without_effect};
+use crate::rules::{self, OutcomeClass, OutcomeRule, RuleCondition, rule_without_effect};
 
 /// A token is renewed after this fraction of its lifetime.
 const RENEWAL_FRACTION: f64 = 0.8;
@@ -26,20 +26,25 @@ const REJECTED: &str = "token denied";
 pub(crate) const UNAVAILABLE: &str = "token unavailable";
 
 /// The OAuth errors that are transient regardless of the HTTP status. Google's `google-auth` library retries a request
-/// if one of them appears in either the error code or the error description.
-const TRANSIENT_ERRORS: [&str; 3] = ["internal_failure", "server_error", "temporarily_unavailable"];
+/// if such a word appears in either the error code or the error description.
+const TRANSIENT_ERRORS: [&str; 4] = [
+    "internal_failure",
+    "server_error",
+    "slow_down",
+    "temporarily_unavailable",
+];
 
 /// The rules for a failed token request.
 pub(crate) const RULES: &[OutcomeRule] = &[
     rule_without_effect(
         RuleCondition::Code(REJECTED),
         OutcomeClass::Permanent(Cause::Auth),
-        "the identity provider refused to issue an access token for this credential",
+        rules::TOKEN_DENIED,
     ),
     rule_without_effect(
         RuleCondition::Code(UNAVAILABLE),
         OutcomeClass::Transient(Cause::Server),
-        "the identity provider cannot issue access tokens at the moment",
+        rules::TOKEN_UNAVAILABLE,
     ),
 ];
 
@@ -58,6 +63,14 @@ pub(crate) fn classify_error(status: StatusCode, error: &str) -> SendError {
     SendError {
         fault: SendFault::Code(if is_transient { UNAVAILABLE } else { REJECTED }.to_owned()),
         detail: format!("the token request failed with {status}: {error}"),
+    }
+}
+
+/// Marks the error of a token request that got no response, so that it is not mistaken for the receiver's.
+pub(crate) fn describe_network_error(SendError { fault, detail }: SendError) -> SendError {
+    SendError {
+        fault,
+        detail: format!("{TOKEN_REQUEST_FAILED}{detail}"),
     }
 }
 
@@ -200,10 +213,11 @@ impl<T: PartialEq> TokenCache<T> {
     }
 }
 
-fn timeout_error() -> SendError {
+/// Returns the error for a token request that its caller stopped waiting for.
+pub(crate) fn timeout_error() -> SendError {
     SendError {
         fault: SendFault::Timeout,
-        detail: "the token request timed out".to_owned(),
+        detail: format!("{TOKEN_REQUEST_FAILED}it timed out"),
     }
 }
 

@@ -9,7 +9,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use memchr::memmem;
 
-use crate::adapter::{DestinationClient, OutgoingEvent, SendFault, SendResult, format_attempt_log_detail};
+use crate::adapter::{
+    DestinationClient, OutgoingEvent, SendFault, SendResult, TOKEN_REQUEST_FAILED, format_attempt_log_detail,
+};
 use crate::http::header_case::{self, HeaderCase};
 use crate::http::preview::RequestPreview;
 use crate::net::client_certificate::{self, alerts};
@@ -126,7 +128,12 @@ impl AdvisingClient {
         };
         // A driver process has already added the advice.
         if !detail.contains(&advice) {
-            *detail = format_attempt_log_detail(&format!("{advice} ({})", tls::without_byte_dump(detail)));
+            let (prefix, error) = match detail.strip_prefix(TOKEN_REQUEST_FAILED) {
+                Some(error) => (TOKEN_REQUEST_FAILED, error),
+                None => ("", detail.as_str()),
+            };
+            *detail =
+                format_attempt_log_detail(&format!("{prefix}{advice} ({})", tls::without_byte_dump(error)));
         }
     }
 }

@@ -168,6 +168,15 @@ async fn only_unlisted_denial_is_permanent() {
         ("", (404, ""), (404, ""), permanent),
         ("404", denial, (403, ""), permanent),
         ("", (200, r#"{"error":"invalid_client"}"#), denial, permanent),
+        (
+            "",
+            (200, r#"{"error":"Internal Server Error"}"#),
+            denial,
+            transient,
+        ),
+        ("", (200, r#"{"error":"try again"}"#), denial, transient),
+        ("", (200, r#"{"error":"bad_gateway"}"#), denial, transient),
+        ("", (200, r#"{"error":"slow_down"}"#), denial, transient),
         ("300-999", denial, token, None),
         ("", (200, r#"{"errcode":40001}"#), token, None),
     ] {

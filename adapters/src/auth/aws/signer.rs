@@ -15,7 +15,7 @@ use url::Url;
 use crate::adapter::SendFault;
 use crate::auth::aws::{self, EXTERNAL_ID, ROLE, SESSION_TOKEN, sts, web_identity};
 use crate::auth::sign::sigv4::{self, SigningScope};
-use crate::auth::tokens::TokenCache;
+use crate::auth::tokens::{self, TokenCache};
 use crate::http::endpoint;
 use crate::http::redact::SecretRedactor;
 use crate::identity::{self, TenantTokenIssuer};
@@ -163,7 +163,8 @@ impl AssumedRole {
     ) -> Result<(Credentials, Duration), SendError> {
         let request = self.build_sts_request(region, now)?;
         let response = self.connections.send(request, sts::RESPONSE_BYTES_MAX).await;
-        let response = response.map_err(|failed| self.redact_error(failed))?;
+        let response =
+            response.map_err(|failed| tokens::describe_network_error(self.redact_error(failed)))?;
         let (keys, lifetime) =
             sts::parse_temporary_keys(&response, now).ok_or_else(|| match &self.auth_method {
                 RoleAuthMethod::AccessKey { .. } => sts::classify_error(&response),

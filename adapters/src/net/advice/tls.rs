@@ -7,7 +7,8 @@ pub(super) const LATE_CLIENT_CERTIFICATE: &str = "the server probably asks for a
      require the certificate for the whole host instead of one path, and set `client_certificate` in the credential";
 
 const SUPPORTED: &str = "enable TLS 1.3, or TLS 1.2 with ECDHE and AES-GCM or ChaCha20, with the curve X25519, P-256 or P-384, and use a \
-     certificate with an RSA, P-256, P-384 or Ed25519 key. CBC ciphers, DHE, RSA key exchange and P-521 are not supported";
+     certificate with an RSA, P-256, P-384 or Ed25519 key. CBC ciphers, DHE, RSA key exchange, P-521 and RSA-PSS keys \
+     are not supported";
 
 /// Parts of error messages, and the advice for a message that contains any of them. The first matching row applies.
 const ADVICE: &[(&[&str], &[&str])] = &[
@@ -29,8 +30,8 @@ const ADVICE: &[(&[&str], &[&str])] = &[
         &["UnsupportedSignatureAlgorithm"],
         &[
             "a certificate in the server's chain is signed with an unsupported algorithm, such as ECDSA with SHA-512, \
-           P-521 or SHA-1; reissue it with SHA-256 or SHA-384 and an RSA, P-256 or P-384 key, or put the server's own \
-           certificate in `ca_certificate`",
+           P-521, SHA-1 or most variants of RSA-PSS; reissue it with SHA-256 or SHA-384 and an RSA, P-256 or P-384 key, \
+           without PSS padding, or put the server's own certificate in `ca_certificate`",
         ],
     ),
     (
@@ -57,6 +58,12 @@ const ADVICE: &[(&[&str], &[&str])] = &[
         &["certificate expired", "certificate not valid yet"],
         &[
             "a certificate in the server's chain has expired or is not valid yet; install a current certificate",
+        ],
+    ),
+    (
+        &["certificate: Expired"],
+        &[
+            "a certificate in the server's chain ends before it starts; reissue it with correct validity dates",
         ],
     ),
     (

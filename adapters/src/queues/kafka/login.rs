@@ -10,6 +10,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::adapter::SendFault;
 use crate::auth::oauth::{OAuthClient, TOKEN_URL};
+use crate::auth::tokens;
 use crate::http::redact::SecretRedactor;
 use crate::net::{OutboundNetwork, SendError};
 use crate::queues::kafka::connection::BrokerConnection;
@@ -120,10 +121,7 @@ impl SaslLogin {
             Self::Password(password) => Ok(SaslCredential::Password(password)),
             Self::OAuth { client, extensions } => {
                 let bearer = timeout_at(until, Box::pin(client.bearer_token())).await;
-                let bearer = bearer.map_err(|_| SendError {
-                    fault: SendFault::Timeout,
-                    detail: "the token request timed out".to_owned(),
-                })??;
+                let bearer = bearer.map_err(|_| tokens::timeout_error())??;
                 Ok(SaslCredential::Token { bearer, extensions })
             }
         }

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
 use prost::Message as _;
+use pushrail_adapters::rules;
 use pushrail_adapters::webhooks::request_template::{EventHeaderValues, RequestTemplate};
 use pushrail_api::v1::RequestHead;
 use pushrail_api::v1::request_head::Gap;
@@ -73,7 +74,8 @@ impl<'v> RequestReconstructor<'v> {
         attempt: &Attempt,
         event: Option<&Event>,
     ) -> Result<Option<RequestHead>, StoreError> {
-        let Some(sent) = attempt.sent.filter(|_| attempt.was_sent()) else {
+        let has_request = attempt.was_sent() && !rules::is_token_failure(&attempt.outcome);
+        let Some(sent) = attempt.sent.filter(|_| has_request) else {
             return Ok(None);
         };
         if self.shown_bytes >= SHOWN_BYTES_MAX {
