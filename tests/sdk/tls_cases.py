@@ -48,6 +48,22 @@ class MovesToTls(Handler):
         self.seen.add(body)
 
 
+class TlsProxy(Handler):
+    """Responds to a plain request like the TLS port of the proxy that the path starts with."""
+
+    pages = {
+        "nginx": b"<html>\r\n<head><title>400 The plain HTTP request was sent to HTTPS port</title></head>",
+        "apache": b" " * 250 + b"Reason: You're speaking plain HTTP to an SSL-enabled server port.<br />",
+        "go": b"Client sent an HTTP request to an HTTPS server.\n",
+    }
+
+    def do_POST(self) -> None:
+        self.body()
+        self.send_response(400)
+        self.end_headers()
+        self.wfile.write(self.pages[self.path.split("/")[1]])
+
+
 @contextmanager
 def tls_cases(cluster: Cluster) -> Iterator[Cases]:
     with ExitStack() as stack:
@@ -60,7 +76,10 @@ def tls_cases(cluster: Cluster) -> Iterator[Cases]:
         mutual.verify_mode = ssl.CERT_REQUIRED
         untrusted = start(Handler, create_certificate(trusted / "other", 1))
         misnamed = start(Handler, create_certificate(trusted, 3, "127.0.0.2"))
+        proxy = start(TlsProxy, scheme="http")
+        proxies = ",".join(f"{proxy}/{name}" for name in TlsProxy.pages)
         failures = [
+            (proxies, "TLS_REQUIRED", "no", "use https://"),
             (f"{untrusted},{untrusted}", "UNREACHABLE", "no", "to trust a private certificate authority"),
             (misnamed, "UNREACHABLE", "no", r"^TLS with .* failed: .*127\.0\.0\.1"),
             (start(PlainText), "UNREACHABLE", "no", "use http://"),
@@ -75,5 +94,7 @@ def tls_cases(cluster: Cluster) -> Iterator[Cases]:
                 {"servers": servers, "reason": reason, "accepted": accepted, "message": message}
                 for servers, reason, accepted, message in failures
             ],
-            "failovers": [f"{bad},{cluster.url(2)}" for bad in (untrusted, cluster.http[1], start(ClosesHandshake))],
+            "failovers": [
+                f"{bad},{cluster.url(2)}" for bad in (untrusted, cluster.http[1], start(ClosesHandshake), proxies)
+            ],
         }

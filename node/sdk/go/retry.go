@@ -196,6 +196,9 @@ func decode(response *http.Response, body []byte, into any) *Error {
 		err = unexpected("the response cannot be parsed: %v", cause)
 	} else if json.Unmarshal(body, &reported) != nil || reported.Reason == "" {
 		err = unexpected("the server responded with status %d and the body %.200q", status, body)
+		if status == http.StatusBadRequest && tlsRequiredPage.Match(body) {
+			err = &Error{Reason: "TLS_REQUIRED", Message: "this port requires TLS; use https://", Accepted: AcceptedNo}
+		}
 	} else if status < 500 {
 		err = reported.toError(AcceptedNo)
 	} else {
@@ -208,7 +211,7 @@ func decode(response *http.Response, body []byte, into any) *Error {
 		err.RetryAfter = time.Until(date)
 	}
 	err.Status, err.isTLSMistake = status, err.Reason == "TLS_REQUIRED"
-	err.isTransient = status == 408 || status >= 502 && status <= 504 || status == 429 && header != ""
+	err.isTransient = err.isTLSMistake || status == 408 || status >= 502 && status <= 504 || status == 429 && header != ""
 	return err
 }
 

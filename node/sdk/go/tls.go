@@ -14,6 +14,9 @@ import (
 // server's internal error are transient, so they do not match.
 var rejectedHandshake = regexp.MustCompile(`x509: |tls: .*(certificate|handshake failure|protocol version|unrecognized name)`)
 
+// tlsRequiredPage matches the responses of nginx, Apache and Go to a plain request on a TLS port.
+var tlsRequiredPage = regexp.MustCompile(`HTTP request was sent to HTTPS port|plain HTTP to an SSL-enabled|HTTP request to an HTTPS server`)
+
 // tlsMistake returns the error for a request that the node has not read because of a TLS mistake, or else nil.
 func tlsMistake(server string, cause error, isConnected bool) *Error {
 	var request *url.Error

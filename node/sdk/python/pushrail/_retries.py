@@ -20,7 +20,7 @@ import httpx
 from ._errors import Accepted, PushrailError
 from ._fork import PerProcess
 from ._operation import Request
-from ._tls import describe_mistake
+from ._tls import TLS_REQUIRED_PAGE, describe_mistake
 from ._values import Encoder, Seconds, to_seconds
 
 FIRST_DELAY = 0.05
@@ -193,7 +193,7 @@ class Call:
 def _is_transient(error: PushrailError) -> bool:
     if error.status == 429:
         return error.retry_after is not None
-    return error.status is None or error.status in _TRANSIENT_STATUSES
+    return error.status is None or error.status in _TRANSIENT_STATUSES or error.reason == "TLS_REQUIRED"
 
 
 def _tls_error(outcome: Outcome, server: str) -> PushrailError | None:
@@ -221,6 +221,8 @@ def _read(outcome: Outcome, server: str) -> dict[str, Any] | PushrailError:
     if status == 200 and isinstance(body, dict):
         return body
     if not (isinstance(body, dict) and isinstance(body.get("reason"), str)):
+        if status == 400 and TLS_REQUIRED_PAGE.search(outcome.body):
+            return PushrailError("TLS_REQUIRED", "this port requires TLS; use https://", status=status)
         excerpt = outcome.body[:200].decode(errors="replace")
         body = {"reason": "UNEXPECTED_RESPONSE", "detail": f"{server} responded with {status}: {excerpt}"}
     # `REMOVED_SINCE` is the only rejection which means that an earlier copy of the request took effect.

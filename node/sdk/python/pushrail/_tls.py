@@ -8,6 +8,10 @@ _NOT_TLS = re.compile("WRONG_VERSION_NUMBER|RECORD_LAYER_FAILURE|PACKET_LENGTH_T
 _REJECTED = re.compile(
     "CERTIFICATE|UNKNOWN_CA|HANDSHAKE_FAILURE|PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL|UNRECOGNIZED_NAME"
 )
+# The responses of nginx, Apache and Go to a plain request on a TLS port.
+TLS_REQUIRED_PAGE = re.compile(
+    b"HTTP request was sent to HTTPS port|plain HTTP to an SSL-enabled|HTTP request to an HTTPS server"
+)
 # httpx, httpcore and anyio each wrap the error once, and a custom transport may add more.
 _WRAPPERS_MAX = 8
 

@@ -23,6 +23,10 @@ const TLS_MISTAKES: [RegExp, string][] = [
   [/^ERR_SSL_.*(UNKNOWN_CA|HANDSHAKE_FAILURE|PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL|UNRECOGNIZED_NAME)/, ""],
 ];
 
+/** The responses of nginx, Apache and Go to a plain request on a TLS port. */
+const TLS_REQUIRED_PAGE =
+  /HTTP request was sent to HTTPS port|plain HTTP to an SSL-enabled|HTTP request to an HTTPS server/;
+
 /** The reasons for which one event of a batch is retried. Such an error has no HTTP status of its own. */
 const TRANSIENT_REASONS = [
   "API_KEYS_UNCONFIRMED",
@@ -42,7 +46,7 @@ const TRANSIENT_REASONS = [
 const LIMIT_DELAY = 1000;
 
 /** Classifies a response that is not a successful response of the API. `body` is its parsed JSON, if any. */
-export function ofResponse(response: Response, body: object | undefined): Failure {
+export function ofResponse(response: Response, text: string, body: object | undefined): Failure {
   const { status } = response;
   const retryAfter = parseRetryAfter(response.headers.get("retry-after"));
   const isTransient = [408, 502, 503, 504].includes(status) || (status === 429 && retryAfter !== undefined);
@@ -50,7 +54,12 @@ export function ofResponse(response: Response, body: object | undefined): Failur
   const problem: Partial<Schemas["Problem"]> = body ?? {};
   const { reason } = problem;
   if (typeof reason !== "string") {
-    const message = `the response with status ${status} did not come from the Pushrail API`;
+    if (status === 400 && TLS_REQUIRED_PAGE.test(text)) {
+      const message = "this port requires TLS; use https://";
+      return { reason: "TLS_REQUIRED", message, status, accepted, isTransient: true, isTlsMistake: true };
+    }
+    const excerpt = text && `: ${JSON.stringify(text.slice(0, 200))}`;
+    const message = `the response with status ${status} did not come from the Pushrail API${excerpt}`;
     return { reason: "UNEXPECTED_RESPONSE", message, status, retryAfter, accepted, isTransient };
   }
   return {

@@ -153,9 +153,10 @@ export class Transport {
         redirect: "manual",
         signal: controller.signal,
       });
-      const body = parseObject(await response.text());
+      const text = await response.text();
+      const body = parseObject(text);
       if (response.status === 200 && body) return { node, value: body as T };
-      return { node, failure: ofResponse(response, body) };
+      return { node, failure: ofResponse(response, text, body) };
     } catch (error) {
       if (stopsPrerendering(error)) throw error;
       return { node, failure: signal?.aborted ? cancelled(signal, "unknown") : ofNetwork(server, error) };
