@@ -419,6 +419,7 @@ mod tests {
             content: PayloadState::Plain,
             transformed_by: None,
             tracked_by: None,
+            waiting_since: None,
         };
         let mut destination = Destination {
             id: "hooks".parse().unwrap(),
