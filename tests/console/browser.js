@@ -31,6 +31,12 @@ export const browser = await require("playwright-core").chromium.launch({
   ],
 });
 
+/** Chromium may fetch a page's icon only after a navigation to another origin, whose policy then blocks it. */
+function isStaleIconError(error) {
+  const [, origin] = /^Loading the image '(.+?)\/console\/assets\/icon\.svg' violates/.exec(error) ?? [];
+  return origin !== undefined && !error.includes(` ${origin}/`);
+}
+
 /** Declares a test with its own browser context. `expected` matches the errors that the test causes on purpose. */
 export function scenario(name, body, expected) {
   test(name, async () => {
@@ -58,7 +64,7 @@ export function scenario(name, body, expected) {
     try {
       await body(page);
       assert.deepEqual(
-        errors.filter((error) => !expected?.test(error)),
+        errors.filter((error) => !expected?.test(error) && !isStaleIconError(error)),
         [],
       );
     } catch (error) {

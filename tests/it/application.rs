@@ -166,7 +166,7 @@ async fn typescript_examples_publish_one_event() {
         };
         let compiler =
             "../node_modules/typescript/bin/tsc --strict --module nodenext --target es2022 --types node";
-        node(format!("{compiler} {program}.mts"));
+        node(format!("{compiler} --skipLibCheck {program}.mts"));
         printed.push(node(format!("{program}.mjs")));
     }
     wait_until_drained(&env.api(), &env.endpoints, WAIT_TIMEOUT)

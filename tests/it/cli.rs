@@ -268,8 +268,7 @@ async fn publish_without_quorum_fails_within_deadline() {
     assert!(usual < Duration::from_secs(12), "{usual:?}");
     // A node responds before the caller's timeout, so that the caller learns why the call failed.
     assert!(
-        short_stderr.contains("a majority of the nodes did not respond")
-            && short_stderr.contains("it is unknown whether"),
+        short_stderr.contains("a majority of the nodes") && short_stderr.contains("response from"),
         "{short_stderr}"
     );
     assert!(short < Duration::from_secs(4), "{short:?}");

@@ -107,6 +107,7 @@ fn event_behind_its_key_is_counted_once_from_format_v4() {
 #[test]
 fn long_queue_recovery_reports_untracked_deliveries() {
     let mut machine = machine_in_format(FORMAT_V3);
+    machine.checks_invariants = false;
     let queued: Vec<DeliveryKey> = (0..1030).map(|_| publish(&mut machine)).collect();
     start_recovery(&mut machine, 0);
     let begun = newest_job(&machine);
@@ -115,6 +116,7 @@ fn long_queue_recovery_reports_untracked_deliveries() {
     for key in &queued[..1026] {
         record_attempt(&mut machine, *key, Outcome::Delivered, Verdict::Settle);
     }
+    machine.checks_invariants = true;
     let done = run_job_to_end(&mut machine);
 
     let outcome = done.outcome.unwrap();

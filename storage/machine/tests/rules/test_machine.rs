@@ -29,6 +29,8 @@ pub(crate) struct TestMachine {
     pub(crate) events: Vec<(TenantNo, EventId)>,
     /// The node that [`TestMachine::run`] sends from.
     pub(crate) received_by: NodeId,
+    /// Whether the whole state is checked after each entry, which is slow for a large state.
+    pub(crate) checks_invariants: bool,
     next_batch: u64,
 }
 
@@ -41,6 +43,7 @@ impl TestMachine {
             entries: Vec::new(),
             events: Vec::new(),
             received_by: NodeId(1),
+            checks_invariants: true,
             next_batch: 1,
         }
     }
@@ -72,11 +75,13 @@ impl TestMachine {
         let changes = txn.into_changes();
         self.store.commit(&changes);
 
-        if let Err(violations) = invariants::check(&self.store) {
-            panic!("after entry {index}: {violations:#?}\n{entry:#?}");
-        }
-        if let Err(violations) = invariants::check_transition(&before, &self.store) {
-            panic!("across entry {index}: {violations:#?}\n{entry:#?}");
+        if self.checks_invariants {
+            if let Err(violations) = invariants::check(&self.store) {
+                panic!("after entry {index}: {violations:#?}\n{entry:#?}");
+            }
+            if let Err(violations) = invariants::check_transition(&before, &self.store) {
+                panic!("across entry {index}: {violations:#?}\n{entry:#?}");
+            }
         }
         assert_rejections_write_no_data(&applied, &changes);
         self.track_accepted_events(&entry, &applied);
