@@ -1,5 +1,5 @@
 //! Outbound connections for all destination types, with timeouts, size limits and the address guard. An exchange is one
-//! request and its response. Redirects are never followed. [`crate::http::exchange`] decides when a request is sent
+//! request and its response. Redirects are never followed. The module `http::exchange` decides when a request is sent
 //! again.
 
 pub(crate) mod advice;
