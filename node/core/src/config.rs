@@ -68,6 +68,8 @@ pub struct Config {
     pub notices: NoticesConfig,
     /// Limits and networks for deliveries.
     pub delivery: DeliveryConfig,
+    /// The processes that run filters and transforms.
+    pub scripts: ScriptsConfig,
     /// The values that are copied into new webhooks.
     pub webhook_defaults: WebhookDefaults,
     /// The proxy and certificates for deliveries.
@@ -158,6 +160,13 @@ pub struct DeliveryConfig {
     pub attempt_timeout: Duration,
     /// The longest timeout that a destination can set. With `None`, it is `attempt_timeout`.
     pub attempt_timeout_max: Option<Duration>,
+}
+
+/// The processes that run filters and transforms.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScriptsConfig {
+    /// The most memory that all of these processes use to keep tenants' runtimes between events.
+    pub memory_bytes: usize,
 }
 
 /// The keys that encrypt destinations' credentials. They are read from a file or given directly.
@@ -337,6 +346,13 @@ impl Config {
                 parsers::or_auto(parsers::duration_in_range("1s", "5m")),
             ),
         };
+        let scripts = ScriptsConfig {
+            memory_bytes: keys.read_or_default(
+                "scripts.memory_bytes",
+                "1GiB",
+                parsers::size_in_range(16 << 20, 64 << 30),
+            ),
+        };
         let webhook_defaults = WebhookDefaults::read(keys);
         let egress = EgressConfig {
             proxy: keys.read_or_default("egress.proxy", "", parsers::proxy_or_empty()),
@@ -442,6 +458,7 @@ impl Config {
             publish,
             notices,
             delivery,
+            scripts,
             webhook_defaults,
             egress,
             credentials,

@@ -211,7 +211,7 @@ async fn start_components(config: Config, environment: NodeEnvironment) -> Resul
         Box::pin(single_node.form_cluster(&replica, listen_addresses)).await?;
     }
     let supervisor = TaskSupervisor::default();
-    let scripts = ScriptRunner::default();
+    let scripts = ScriptRunner::new(config.scripts.memory_bytes);
     let endpoints = EndpointTable::default();
     let delivery = DeliveryHandle::start(
         config.node_id,

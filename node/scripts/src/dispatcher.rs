@@ -1,6 +1,8 @@
-//! Sends script jobs to one child process in batches. `turns` selects the tenant, and `queue` selects its jobs.
+//! Sends script jobs to the child processes in batches. For each child, `turns` selects the tenant, and `queue` selects
+//! its jobs.
 
 use std::collections::VecDeque;
+use std::hash::{BuildHasher as _, RandomState};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -12,7 +14,7 @@ use tracing::warn;
 
 use super::child::ScriptProcess;
 use super::failure::{ScriptError, ScriptFailure};
-use super::limits::{LOST_BATCH_TIME, SOURCE_BYTES_MAX};
+use super::limits::{LOST_BATCH_TIME, PROCESS_CACHE_BYTES_MAX, SOURCE_BYTES_MAX};
 use super::messages::RunResult;
 use super::queue::{JobQueue, PendingJob, ResultReceiver, ScriptJob, ScriptPriority, TenantQueue};
 use super::turns::TenantTurns;
@@ -31,18 +33,33 @@ struct ScriptCall {
     jobs: VecDeque<PendingJob>,
 }
 
-/// Passes jobs to a background task that owns the child process. Only that task uses the pipes, so a cancelled caller
-/// cannot leave half a message in a pipe.
-pub(crate) struct ScriptDispatcher {
-    program: PathBuf,
-    calls: OnceLock<mpsc::UnboundedSender<ScriptCall>>,
+/// Passes jobs to background tasks that each own a child process. Only that task uses the pipes, so a cancelled caller
+/// cannot leave half a message in a pipe. A tenant always uses the same child, which has its runtime.
+pub(crate) struct DispatcherPool {
+    child: ChildConfig,
+    calls: Vec<OnceLock<mpsc::UnboundedSender<ScriptCall>>>,
+    hasher: RandomState,
 }
 
-impl ScriptDispatcher {
-    pub(crate) fn new(program: PathBuf) -> Self {
+#[derive(Clone)]
+struct ChildConfig {
+    program: PathBuf,
+    cache_bytes: usize,
+}
+
+impl DispatcherPool {
+    /// Creates a pool of `processes` children that divide `cache_bytes` equally, or of more if they could not hold it.
+    pub(crate) fn new(program: &Path, processes: usize, cache_bytes: usize) -> Self {
+        let processes = processes
+            .max(cache_bytes.div_ceil(PROCESS_CACHE_BYTES_MAX))
+            .max(1);
         Self {
-            program,
-            calls: OnceLock::new(),
+            child: ChildConfig {
+                program: program.to_owned(),
+                cache_bytes: cache_bytes / processes,
+            },
+            calls: (0..processes).map(|_| OnceLock::new()).collect(),
+            hasher: RandomState::new(),
         }
     }
 
@@ -94,9 +111,10 @@ impl ScriptDispatcher {
             }
         }
         if !call.jobs.is_empty() {
-            let calls = self.calls.get_or_init(|| {
+            let hash = usize::try_from(self.hasher.hash_one(tenant) >> 32).unwrap_or_default();
+            let calls = self.calls[hash % self.calls.len()].get_or_init(|| {
                 let (sender, receiver) = mpsc::unbounded_channel();
-                tokio::spawn(run_dispatch_loop(self.program.clone(), receiver));
+                tokio::spawn(run_dispatch_loop(self.child.clone(), receiver));
                 sender
             });
             // Sending fails only if the background task has exited, which closes the jobs' reply channels.
@@ -106,7 +124,7 @@ impl ScriptDispatcher {
     }
 }
 
-async fn run_dispatch_loop(program: PathBuf, mut calls: mpsc::UnboundedReceiver<ScriptCall>) {
+async fn run_dispatch_loop(config: ChildConfig, mut calls: mpsc::UnboundedReceiver<ScriptCall>) {
     let mut turns = TenantTurns::<TenantQueue>::default();
     let mut child = None;
     loop {
@@ -123,7 +141,7 @@ async fn run_dispatch_loop(program: PathBuf, mut calls: mpsc::UnboundedReceiver<
         let Some((priority, jobs)) = queue.select_jobs() else {
             continue;
         };
-        let used = run_batch(&program, &mut child, &tenant, jobs).await;
+        let used = run_batch(&config, &mut child, &tenant, jobs).await;
         turns.end_turn(tenant, queue.has_jobs().then_some(queue), used);
         if priority == ScriptPriority::Background {
             // Let a caller that is past its deadline cancel its other jobs before they are run in vain.
@@ -134,14 +152,14 @@ async fn run_dispatch_loop(program: PathBuf, mut calls: mpsc::UnboundedReceiver<
 
 /// Runs one batch, and returns its CPU time. Starts a child if there is none, and removes one that is no longer usable.
 async fn run_batch(
-    program: &Path,
+    config: &ChildConfig,
     child: &mut Option<ScriptProcess>,
     tenant: &str,
     jobs: &mut JobQueue,
 ) -> Duration {
     let running = match child {
         Some(running) => running,
-        None => match ScriptProcess::start(program).await {
+        None => match ScriptProcess::start(&config.program).await {
             Ok(started) => child.insert(started),
             Err(error) => {
                 jobs.fail_all(&ScriptError::Unavailable(format!(
@@ -151,7 +169,8 @@ async fn run_batch(
             }
         },
     };
-    let (request, batch) = jobs.take_batch(tenant);
+    let (mut request, batch) = jobs.take_batch(tenant);
+    request.cache_bytes = config.cache_bytes as u64;
     if batch.is_empty() {
         return Duration::ZERO;
     }

@@ -1,7 +1,8 @@
 //! Runs one tenant's scripts. A script that is a single expression is compiled once, and all such scripts share a
 //! long-lived JavaScript context.
 //!
-//! Invariant: everything that an expression can reach is either frozen (`freeze.js`) or created for that run only.
+//! Invariant: unless an expression is read-only, everything that it can reach is either frozen (`freeze.js`) or created
+//! for that run only.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -17,12 +18,16 @@ use super::limits::{
 };
 use super::lint;
 use super::messages::{BatchRequest, RunResult, ScriptEvent, ScriptKind, ScriptRun, TransformOutput};
+use super::read_only::read_only_expression;
 use super::runtime::{
     EvalError, catch_errors, evaluate, json_output, new_context, parse_payload, payload_text,
     resolve_promise, text_output,
 };
 use super::syntax::{ScriptForm, detect_script_form};
 use super::watchdog::with_cpu_limit;
+
+/// The memory that an engine uses besides its JavaScript runtime and its sources.
+const ENGINE_BYTES: usize = 2048;
 
 type PersistentFunction = Persistent<Function<'static>>;
 
@@ -34,6 +39,8 @@ pub(crate) struct TenantEngine {
     compiled: [HashMap<String, CompiledScript>; 2],
     source_bytes: usize,
     realm: Option<SharedJsContext>,
+    /// The memory of the runtime when it was last measured, or `None` if a script was compiled since.
+    runtime_bytes: Option<usize>,
     time_since_measured: Duration,
 }
 
@@ -131,29 +138,47 @@ impl TenantEngine {
             realm.shared_input = None;
             // Measure memory only after enough CPU time has accumulated. Measuring walks the whole heap, which costs
             // more than a short batch.
-            if self.time_since_measured > TIME_SLICE / 2 {
+            if self.runtime_bytes.is_none() || self.time_since_measured > TIME_SLICE / 2 {
                 self.time_since_measured = Duration::ZERO;
-                if realm.context.runtime().memory_usage().malloc_size > IDLE_BYTES_MAX {
-                    return None;
-                }
+                self.runtime_bytes = realm.context.runtime().memory_usage().malloc_size.try_into().ok();
             }
         }
-        (self.source_bytes <= CACHED_SOURCE_BYTES_MAX).then_some(self)
+        (self.runtime_bytes <= Some(IDLE_BYTES_MAX) && self.source_bytes <= CACHED_SOURCE_BYTES_MAX)
+            .then_some(self)
+    }
+
+    /// Returns the memory that the engine used when its last batch finished.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        ENGINE_BYTES + self.source_bytes + self.runtime_bytes.unwrap_or(0)
     }
 
     fn compile(&mut self, kind: ScriptKind, source: &str) -> Result<CompiledScript, ScriptFailure> {
         if let Some(compiled) = self.compiled[kind as usize].get(source) {
             return Ok(compiled.clone());
         }
-        let compiled = match with_cpu_limit(cpu_time_max(0), || detect_script_form(kind, source))? {
-            ScriptForm::Program => CompiledScript::Program,
-            ScriptForm::Expression(text) => {
-                CompiledScript::Expression(self.get_or_create_js_context(0)?.compile(kind, text)?)
-            }
-        };
+        let compiled = self.compile_new(kind, source)?;
+        self.runtime_bytes = None;
         self.source_bytes += source.len();
         self.compiled[kind as usize].insert(source.to_owned(), compiled.clone());
         Ok(compiled)
+    }
+
+    fn compile_new(&mut self, kind: ScriptKind, source: &str) -> Result<CompiledScript, ScriptFailure> {
+        // A syntax error is ignored here, because `detect_script_form` describes it better.
+        if let Some(text) = read_only_expression(source)
+            && let Ok(function) = self.get_or_create_js_context(0)?.compile(kind, text)
+        {
+            return Ok(CompiledScript::Expression(function));
+        }
+        match with_cpu_limit(cpu_time_max(0), || detect_script_form(kind, source))? {
+            ScriptForm::Program => Ok(CompiledScript::Program),
+            ScriptForm::Expression(text) => {
+                // If freezing fails halfway, the engine is dropped, because the failure is an exceeded limit.
+                let realm = self.get_or_create_js_context(0)?;
+                realm.freeze()?;
+                Ok(CompiledScript::Expression(realm.compile(kind, text)?))
+            }
+        }
     }
 
     /// Returns the shared JavaScript context, and creates it if necessary. Sets the context's memory limit according to
@@ -173,27 +198,37 @@ impl TenantEngine {
     }
 }
 
-/// The long-lived JavaScript context in which a tenant's expressions run. Its built-in objects are frozen.
+/// The long-lived JavaScript context in which a tenant's expressions run.
 struct SharedJsContext {
     // Order: `context` is declared last, so that JavaScript values are dropped before their runtime.
-    /// The current event as a frozen JavaScript object. It is kept so that several filters can read it without parsing
-    /// it again.
+    /// The current event as a JavaScript object, which is frozen if the built-ins are. It is kept so that several
+    /// filters can read it without parsing it again.
     shared_input: Option<Persistent<Object<'static>>>,
-    freeze_input: PersistentFunction,
+    /// The function that freezes an event, or `None` while all expressions are read-only and nothing is frozen.
+    freeze_input: Option<PersistentFunction>,
     context: Context,
 }
 
 impl SharedJsContext {
     fn new() -> Result<Self, ScriptFailure> {
-        let context = new_context(0)?;
-        let freeze_input = context.with(|ctx| {
-            let function: Function<'_> = catch_errors(&ctx, "", || Ok(ctx.eval(include_str!("freeze.js"))?))?;
-            Ok::<_, ScriptFailure>(Persistent::save(&ctx, function))
-        })?;
         Ok(Self {
             shared_input: None,
-            freeze_input,
-            context,
+            freeze_input: None,
+            context: new_context(0)?,
+        })
+    }
+
+    /// Freezes the built-in objects, unless they are frozen already.
+    fn freeze(&mut self) -> Result<(), ScriptFailure> {
+        if self.freeze_input.is_some() {
+            return Ok(());
+        }
+        self.shared_input = None;
+        self.context.with(|ctx| {
+            let function: Function<'_> = catch_errors(&ctx, "", || Ok(ctx.eval(include_str!("freeze.js"))?))
+                .map_err(|_| ScriptFailure::out_of_memory())?;
+            self.freeze_input = Some(Persistent::save(&ctx, function));
+            Ok(())
         })
     }
 
@@ -224,14 +259,11 @@ impl SharedJsContext {
             };
             if is_shared && self.shared_input.is_none() {
                 let input = new_input()?;
-                let freeze = || {
-                    Ok(self
-                        .freeze_input
-                        .clone()
-                        .restore(&ctx)?
-                        .call::<_, ()>((input.clone(),))?)
-                };
-                catch_errors(&ctx, source, freeze)?;
+                if let Some(freeze) = self.freeze_input.clone() {
+                    catch_errors(&ctx, source, || {
+                        Ok(freeze.restore(&ctx)?.call::<_, ()>((input.clone(),))?)
+                    })?;
+                }
                 self.shared_input = Some(Persistent::save(&ctx, input));
             }
             if let Some(shared) = self.shared_input.clone() {

@@ -2,7 +2,7 @@
 // script evaluates to a function that freezes a parsed event. After upgrading QuickJS, check whether new built-ins must
 // be added to `hidden`.
 (() => {
-  const { defineProperty, freeze, getOwnPropertyDescriptor, getPrototypeOf, values } = Object;
+  const { defineProperty, freeze, getOwnPropertyDescriptor, getPrototypeOf, isExtensible, values } = Object;
 
   // Delete these accessors, because they store their values inside the engine, so freezing would not protect them.
   delete Error.prepareStackTrace;
@@ -25,7 +25,7 @@
     Iterator.zip?.([]),
     Iterator.zipKeyed?.({}),
   ];
-  const reachable = new Set([globalThis, hidden]);
+  const reachable = [globalThis, hidden];
 
   // Freezing a prototype also forbids assignments that shadow its properties, such as `counts.constructor = 1` or
   // `error.name = "X"`. Replace each such property with an accessor whose setter defines it on the object itself.
@@ -35,7 +35,7 @@
     for (const key of Reflect.ownKeys(prototype)) {
       const { value, writable } = getOwnPropertyDescriptor(prototype, key);
       if (!writable) continue;
-      reachable.add(value);
+      reachable.push(value);
       defineProperty(prototype, key, {
         get: () => value,
         set(own) {
@@ -45,13 +45,18 @@
     }
   }
 
-  for (const object of reachable) {
-    if (Object(object) !== object) continue;
-    reachable.add(getPrototypeOf(freeze(object)));
-    for (const key of Reflect.ownKeys(object)) {
+  while (reachable.length > 0) {
+    const object = reachable.pop();
+    // This skips primitive values, and the objects that were visited before.
+    if (!isExtensible(object)) continue;
+    reachable.push(getPrototypeOf(freeze(object)));
+    const keys = Reflect.ownKeys(object);
+    // Most objects are functions whose only properties are their length and name.
+    if (typeof object === "function" && keys.length === 2 && keys[0] === "length" && keys[1] === "name") continue;
+    for (const key of keys) {
       const { value, get, set } = getOwnPropertyDescriptor(object, key);
-      if (get || set) reachable.add(get).add(set);
-      else if (typeof value === "object" || typeof value === "function") reachable.add(value);
+      if (get || set) reachable.push(get, set);
+      else reachable.push(value);
     }
   }
 

@@ -11,6 +11,7 @@ mod confinement;
 mod digits;
 mod dispatcher;
 mod engine;
+mod engine_cache;
 mod failure;
 mod handler;
 mod json_numbers;
@@ -18,19 +19,20 @@ mod limits;
 mod lint;
 mod messages;
 mod queue;
+mod read_only;
 mod runtime;
 mod syntax;
 mod turns;
 mod watchdog;
 mod worker;
 
-use std::path::PathBuf;
+use std::path::Path;
 use std::sync::Arc;
 
 use tokio::time::Instant;
 
 pub use child::WORKER_ARGUMENT;
-use dispatcher::{JobDeadline, ScriptDispatcher};
+use dispatcher::{DispatcherPool, JobDeadline};
 pub use failure::ScriptError;
 pub use limits::SOURCE_BYTES_MAX;
 pub use messages::{ScriptEvent, ScriptKind, TransformOutput, TransformTarget};
@@ -42,26 +44,27 @@ pub use worker::run_script_process;
 /// this value is dropped. All its futures are cancel-safe.
 #[derive(Clone)]
 pub struct ScriptRunner {
-    // Filters have their own child process, because publishing waits for them and must not be delayed by transforms.
-    filters: Arc<ScriptDispatcher>,
-    transforms: Arc<ScriptDispatcher>,
-}
-
-impl Default for ScriptRunner {
-    fn default() -> Self {
-        // `/proc/self/exe` refers to the running binary even after an upgrade has replaced the file on disk.
-        Self::with_program("/proc/self/exe")
-    }
+    // Filters have their own child processes, because publishing waits for them and must not be delayed by transforms.
+    filters: Arc<DispatcherPool>,
+    transforms: Arc<DispatcherPool>,
 }
 
 impl ScriptRunner {
-    /// Creates a handle that runs the executable `program` as its child processes. That program must call
-    /// [`run_script_process`] when it is started with [`WORKER_ARGUMENT`].
-    pub fn with_program(program: impl Into<PathBuf>) -> Self {
-        let program = program.into();
+    /// Creates a handle whose child processes together keep at most `cache_bytes` of tenants' runtimes.
+    pub fn new(cache_bytes: usize) -> Self {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        // `/proc/self/exe` refers to the running binary even after an upgrade has replaced the file on disk.
+        Self::with_program("/proc/self/exe", cores, cache_bytes)
+    }
+
+    /// Creates a handle for a machine with this number of `cores`, which runs the executable `program` as its child
+    /// processes. That program must call [`run_script_process`] when it is started with [`WORKER_ARGUMENT`].
+    pub fn with_program(program: impl AsRef<Path>, cores: usize, cache_bytes: usize) -> Self {
+        let pool = |bytes| Arc::new(DispatcherPool::new(program.as_ref(), cores / 2, bytes));
+        // A node runs the filters of all tenants, but the transforms of only the destinations that it owns.
         Self {
-            filters: Arc::new(ScriptDispatcher::new(program.clone())),
-            transforms: Arc::new(ScriptDispatcher::new(program)),
+            filters: pool(cache_bytes - cache_bytes / 3),
+            transforms: pool(cache_bytes / 3),
         }
     }
 

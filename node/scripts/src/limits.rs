@@ -19,11 +19,10 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = 300;
 /// The JavaScript engine's stack limit. It is far below the process's stack size, so that the engine detects deep
 /// recursion before the process crashes.
 pub(crate) const STACK_BYTES_MAX: usize = MIB;
-/// The maximum number of tenants whose runtimes a child process keeps. Rebuilding an evicted runtime takes only
-/// milliseconds.
-pub(crate) const RUNTIMES_MAX: usize = 256;
+/// The most memory for the kept runtimes of one child process. It leaves room for a script below `PROCESS_BYTES_MAX`.
+pub(crate) const PROCESS_CACHE_BYTES_MAX: usize = 1024 * MIB;
 /// A runtime that uses more memory than this between batches is dropped, so that idle tenants use little memory.
-pub(crate) const IDLE_BYTES_MAX: i64 = 2 << 20;
+pub(crate) const IDLE_BYTES_MAX: usize = 2 * MIB;
 /// A runtime is dropped when its cached scripts exceed this total size. Otherwise old versions of scripts, which never
 /// run again, would accumulate.
 pub(crate) const CACHED_SOURCE_BYTES_MAX: usize = 256 * KIB;

@@ -130,6 +130,9 @@ pub(crate) struct BatchRequest {
     pub events: Vec<ScriptEvent>,
     #[prost(message, repeated, tag = "5")]
     pub runs: Vec<ScriptRun>,
+    /// The most memory that the child may use for all tenants' runtimes between batches.
+    #[prost(uint64, tag = "6")]
+    pub cache_bytes: u64,
 }
 
 /// One run of a script. `source` and `event` are indexes into the request's `sources` and `events`. A run without an

@@ -3,7 +3,6 @@
 //!
 //! Order: the child confines itself before it reads the first request.
 
-use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, AsRawFd};
@@ -16,7 +15,8 @@ use prost::Message;
 
 use super::confinement::confine_process;
 use super::engine::TenantEngine;
-use super::limits::{BATCH_BYTES, RUNTIMES_MAX, TIME_SLICE};
+use super::engine_cache::EngineCache;
+use super::limits::{BATCH_BYTES, TIME_SLICE};
 use super::messages::{BatchRequest, BatchResponse, RunResult, encode_frame};
 use super::watchdog;
 
@@ -42,19 +42,18 @@ fn serve() -> io::Result<()> {
         return outbox.send(Some(format!("failed to set up the sandbox: {error}")));
     }
     let mut input = io::stdin().lock();
-    // The tenants' engines, ordered from the most recently used to the least recently used.
-    let mut engines = VecDeque::<(String, TenantEngine)>::new();
+    let mut engines = EngineCache::default();
     loop {
         outbox.send(None)?;
         let request = read_request(&mut input)?;
-        let index = engines.iter().position(|(tenant, _)| *tenant == request.tenant);
-        let kept = index
-            .and_then(|index| engines.remove(index))
-            .filter(|_| !request.fresh);
-        let engine = kept.map(|(_, engine)| engine).unwrap_or_default();
-        if let Some(engine) = run_batch(engine, &request, &outbox) {
-            engines.push_front((request.tenant, engine));
-            engines.truncate(RUNTIMES_MAX);
+        let kept = engines.take(&request.tenant).filter(|_| !request.fresh);
+        // This process may never run a script that it only checks.
+        let is_worth_keeping = kept.is_some() || !request.events.is_empty();
+        if let Some(engine) = run_batch(kept.unwrap_or_default(), &request, &outbox)
+            && is_worth_keeping
+        {
+            let bytes_max = usize::try_from(request.cache_bytes).unwrap_or(usize::MAX);
+            engines.insert(&request.tenant, engine, bytes_max);
         }
     }
 }

@@ -4,6 +4,7 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
+use pushrail_fuzzer::Fuzzer;
 use pushrail_scripts::ScriptKind::{Filter, Transform};
 use pushrail_scripts::{
     SOURCE_BYTES_MAX, ScriptError, ScriptEvent, ScriptRunner, TransformOutput, TransformTarget,
@@ -12,12 +13,13 @@ use pushrail_scripts::{
 use rustix::process::{Pid, Signal, getpgid, kill_process};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_pushrail");
+const MIB: usize = 1024 * 1024;
 const ORDER: &str = r#"{"total":120,"country":"CH","items":[3,1,2]}"#;
 const LOOP: &str = "(() => { for (;;); })()";
 
 #[tokio::test]
 async fn filter_reads_event_and_uses_truthiness() {
-    let scripts = ScriptRunner::with_program(PROGRAM);
+    let scripts = runner();
 
     for (source, expected) in [
         ("data.total > 100 && ['CH', 'DE'].includes(data.country)", true),
@@ -54,7 +56,7 @@ async fn filter_reads_event_and_uses_truthiness() {
 
 #[tokio::test]
 async fn check_reports_error_and_position() {
-    let scripts = ScriptRunner::with_program(PROGRAM);
+    let scripts = runner();
 
     for (kind, source, expected) in [
         (Filter, "'ää' > > 1", "line 1, column 8"),
@@ -84,7 +86,7 @@ async fn check_reports_error_and_position() {
 
 #[tokio::test]
 async fn payload_data_appears_only_in_error_message() {
-    let scripts = ScriptRunner::with_program(PROGRAM);
+    let scripts = runner();
     let source = "function handler(w) {\n throw new Error(`${w.payload.country}\\né`.repeat(999)) }";
 
     let result = run_transform(&scripts, source, ORDER).await;
@@ -108,7 +110,7 @@ async fn payload_data_appears_only_in_error_message() {
 
 #[tokio::test]
 async fn transform_output_preserves_large_integers() {
-    let scripts = ScriptRunner::with_program(PROGRAM);
+    let scripts = runner();
     let json = "application/json";
     let text = "text/plain; charset=utf-8";
     let large = r#"{"n":9007199254740993,"m":[-18446744073709551615,1.5]}"#;
@@ -146,7 +148,7 @@ async fn transform_output_preserves_large_integers() {
 
 #[tokio::test]
 async fn svix_handler_redirects_rewrites_and_cancels() {
-    let scripts = ScriptRunner::with_program(PROGRAM);
+    let scripts = runner();
     let source = "
         const form = (order) => 'total=' + order.total
         function handler(webhook) {
@@ -183,7 +185,7 @@ async fn svix_handler_redirects_rewrites_and_cancels() {
 
 #[tokio::test]
 async fn rejects_invalid_transform_result() {
-    let scripts = ScriptRunner::with_program(PROGRAM);
+    let scripts = runner();
 
     for (source, expected) in [
         ("data.missing", "undefined"),
@@ -207,7 +209,7 @@ async fn rejects_invalid_transform_result() {
 
 #[tokio::test]
 async fn handles_one_mebibyte_of_json() {
-    let scripts = ScriptRunner::with_program(PROGRAM);
+    let scripts = runner();
     let payload = format!(
         "[{}9007199254740993]",
         r#"{"id":12345,"tags":["a"],"n":"b"},"#.repeat(30_800)
@@ -233,7 +235,7 @@ async fn handles_one_mebibyte_of_json() {
 
 #[tokio::test]
 async fn exceeded_limit_fails_only_its_event() {
-    let scripts = ScriptRunner::with_program(PROGRAM);
+    let scripts = runner();
 
     for (code, expected) in [
         ("for (;;) try { for (;;); } catch {}", "longer than 50 ms"),
@@ -278,7 +280,7 @@ async fn exceeded_limit_fails_only_its_event() {
 
 #[tokio::test]
 async fn looping_filter_does_not_starve_others() {
-    let scripts = ScriptRunner::with_program(PROGRAM);
+    let scripts = runner();
     let events = vec![(event(ORDER), vec![LOOP.into(), "true".into()]); 500];
     let mut looping = Box::pin(scripts.run_filters("looper", events));
 
@@ -296,7 +298,7 @@ async fn looping_filter_does_not_starve_others() {
 
 #[tokio::test]
 async fn cancellation_does_not_mix_up_responses() {
-    let scripts = ScriptRunner::with_program(PROGRAM);
+    let scripts = runner();
     let call = |number: usize| {
         let scripts = scripts.clone();
         tokio::spawn(async move { run_transform(&scripts, "data", &number.to_string()).await })
@@ -316,7 +318,7 @@ async fn cancellation_does_not_mix_up_responses() {
 
 #[tokio::test]
 async fn script_state_is_isolated_between_events() {
-    let scripts = ScriptRunner::with_program(PROGRAM);
+    let scripts = runner();
     let locations = [
         "globalThis.left",
         "console.log.left",
@@ -387,7 +389,7 @@ async fn script_state_is_isolated_between_events() {
 
 #[tokio::test]
 async fn filter_mutations_do_not_leak() {
-    let scripts = ScriptRunner::with_program(PROGRAM);
+    let scripts = runner();
     let unchanged = "data.items.join() === '3,1,2' && attributes.region === 'eu'";
     let changes = [
         "data.items.sort()[0] === 1",
@@ -413,7 +415,7 @@ async fn filter_mutations_do_not_leak() {
 
 #[tokio::test]
 async fn script_process_is_sandboxed() {
-    let scripts = ScriptRunner::with_program(PROGRAM);
+    let scripts = runner();
     let source =
         "['fetch', 'require', 'process', 'std', 'os', 'setTimeout'].some(name => name in globalThis)";
 
@@ -444,7 +446,7 @@ async fn script_process_is_sandboxed() {
 
 #[tokio::test]
 async fn dead_child_is_replaced_without_failing_events() {
-    let scripts = ScriptRunner::with_program(PROGRAM);
+    let scripts = runner();
     run_filter(&scripts, "data", &["1"]).await;
 
     for signal in [Signal::KILL, Signal::TERM, Signal::ABORT, Signal::STOP] {
@@ -471,7 +473,7 @@ fn child_exits_when_pipe_closes() {
 
 #[tokio::test]
 async fn spawn_failure_is_not_script_failure() {
-    let scripts = ScriptRunner::with_program(format!("{PROGRAM}-missing"));
+    let scripts = ScriptRunner::with_program(format!("{PROGRAM}-missing"), 2, 64 * MIB);
 
     let results = run_filter(&scripts, "true", &[ORDER]).await;
 
@@ -479,6 +481,66 @@ async fn spawn_failure_is_not_script_failure() {
         matches!(results[..], [Err(ScriptError::Unavailable(_))]),
         "{results:?}"
     );
+}
+
+/// A new tenant's runtime is frozen only if its script is not read-only.
+#[test]
+fn fuzz_result_is_the_same_in_new_and_frozen_runtimes() {
+    const STATE: &str = "[Math, JSON, [].map, Array.prototype, this].map(x => Reflect.ownKeys(x).length)";
+    let accepted = include_str!("../../scripts/src/read_only/accepted.txt").lines();
+    let rejected = include_str!("../../scripts/src/read_only/rejected.txt").lines();
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    let scripts = runner();
+    let run = |tenant: &str, source: &str| {
+        let events = vec![event(r#"{"total":120,"items":[{"price":2}],"new":{"name":"a"}}"#)];
+        runtime.block_on(scripts.run_transform(tenant, source, &TransformTarget::default(), events))
+    };
+    let untouched = run("frozen", STATE);
+    assert!(untouched[0].is_ok(), "{untouched:?}");
+    assert!(accepted.clone().all(|source| run("frozen", source)[0].is_ok()));
+
+    let fuzzer = Fuzzer::new(accepted.chain(rejected)).with_bytes_max(1024);
+    fuzzer.with_cases(400).run_text(|source| {
+        // A call of `Date` without arguments reads the clock.
+        if !source.contains("Date") {
+            assert_eq!(run("frozen", STATE), untouched);
+            assert_eq!(run(source, source), run("frozen", source));
+            assert_eq!(run(source, STATE), untouched);
+        }
+    });
+}
+
+#[tokio::test]
+async fn processes_scale_with_cores_and_share_the_memory() {
+    let scripts = ScriptRunner::with_program(PROGRAM, 8, 24 * MIB);
+
+    // Without a limit, the frozen runtimes of these tenants would take over 100 MiB.
+    for number in 0..400 {
+        let filter = format!("data.items.sort()[0] === {number}");
+        let events = vec![(event(ORDER), vec![filter.into()])];
+        let results = scripts.run_filters(&format!("tenant-{number}"), events).await;
+        assert_eq!(results, [[Ok(number == 1)]]);
+    }
+
+    let children = fs::read_to_string("/proc/thread-self/children").expect("the kernel lists children");
+    let kib: Vec<usize> = children.split_whitespace().filter_map(anonymous_kib).collect();
+    assert_eq!(kib.len(), 4);
+    assert!(kib.iter().sum::<usize>() * 1024 < 64 * MIB, "{kib:?}");
+}
+
+fn anonymous_kib(pid: &str) -> Option<usize> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    status
+        .split_once("RssAnon:")?
+        .1
+        .split_whitespace()
+        .next()?
+        .parse()
+        .ok()
+}
+
+fn runner() -> ScriptRunner {
+    ScriptRunner::with_program(PROGRAM, 2, 64 * MIB)
 }
 
 async fn run_filter(

@@ -116,7 +116,7 @@ impl FakeCluster {
             hash_key: &OnceLock::new(),
             are_notices: false,
             trace,
-            scripts: &ScriptRunner::default(),
+            scripts: &ScriptRunner::new(0),
             keyring: &Keyring::default(),
         };
         publisher.publish(events, Instant::now() + PUBLISH_TIMEOUT).await
