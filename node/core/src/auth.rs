@@ -205,18 +205,22 @@ impl AuthGuard {
         key: &str,
         find: impl FnOnce(&ApiKeyId) -> Result<Caller, ApiError>,
     ) -> Result<Caller, ApiError> {
-        if self
-            .read_bootstrap_key()
-            .is_some_and(|expected| api_secret::secrets_match(&expected, key))
-        {
-            return Ok(Caller::bootstrap(api_secret::hash(key)));
-        }
-        let secret = ApiKeySecret::parse(key).ok_or(ApiError::KeyInvalid)?;
-        let caller = find(secret.id())?;
-        secret
-            .matches_hash(caller.key_hash)
-            .then_some(caller)
+        let stored = ApiKeySecret::parse(key)
             .ok_or(ApiError::KeyInvalid)
+            .and_then(|secret| {
+                let caller = find(secret.id())?;
+                secret
+                    .matches_hash(caller.key_hash)
+                    .then_some(caller)
+                    .ok_or(ApiError::KeyInvalid)
+            });
+        // Order: try the bootstrap key last, so that ordinary calls do not read its file.
+        stored.or_else(|error| match self.read_bootstrap_key() {
+            Some(expected) if api_secret::secrets_match(&expected, key) => {
+                Ok(Caller::bootstrap(api_secret::hash(key)))
+            }
+            Some(_) | None => Err(error),
+        })
     }
 
     /// Returns the caller that the API key with this id identifies, if the key is still valid.

@@ -32,6 +32,7 @@ pub(crate) mod discovery;
 pub(crate) mod grpc;
 pub(crate) mod problem;
 mod publish;
+mod typed;
 
 /// The size limit for the body of a publish request. It fits a full batch with its payloads in base64.
 const PUBLISH_BYTES_MAX: usize = 8 * 1024 * 1024;
@@ -118,14 +119,7 @@ impl HttpApi {
         let (bytes, _share) = self
             .authorize_and_read_body(&binding.grpc_path, &mut parts, body)
             .await?;
-        let body = match binding.document {
-            Some(_) => Map::new(),
-            None => parse_json_object(&bytes)?,
-        };
-        let headers = fields_from_headers(binding, &parts.headers, &body)?;
-        let fields = fields.into_iter().chain(headers);
-        let message = binding.request(body, &query, fields);
-        let message = binding.with_document(message.map_err(HttpProblem::invalid_json)?, &bytes);
+        let message = encode_request(binding, &parts.headers, fields, &query, &bytes)?;
         let json = self.call_json(binding, message, &parts).await?;
         Ok(json_response(&json))
     }
@@ -158,8 +152,8 @@ impl HttpApi {
     /// Calls a method, and returns its response as JSON.
     async fn call_json(&self, binding: &Binding, message: Bytes, from: &Parts) -> Result<Value, HttpProblem> {
         let response = self.call_encoded(&binding.grpc_path, message, from).await?;
-        binding
-            .response(&response)
+        typed::response_to_json(&binding.grpc_path, &response)
+            .or_else(|| binding.response(&response))
             .ok_or_else(HttpProblem::undecodable_response)
     }
 
@@ -173,6 +167,29 @@ impl HttpApi {
         let response = grpc::call(self.services.clone(), grpc_path, message, None, from).await;
         response.map_err(|status| HttpProblem::from_status(&status))
     }
+}
+
+/// Converts a request to its method's protobuf message. `fields` are those from the URL's path.
+fn encode_request(
+    binding: &Binding,
+    headers: &HeaderMap,
+    fields: Vec<(&'static str, String)>,
+    query: &[(String, String)],
+    bytes: &Bytes,
+) -> Result<Bytes, HttpProblem> {
+    if query.is_empty()
+        && let Ok(headers) = fields_from_headers(binding, headers, &Map::new())
+        && let Some(message) = typed::parse_request(&binding.grpc_path, bytes, fields.iter().chain(&headers))
+    {
+        return Ok(message);
+    }
+    let body = match binding.document {
+        Some(_) => Map::new(),
+        None => parse_json_object(bytes)?,
+    };
+    let headers = fields_from_headers(binding, headers, &body)?;
+    let message = binding.request(body, query, fields.into_iter().chain(headers));
+    Ok(binding.with_document(message.map_err(HttpProblem::invalid_json)?, bytes))
 }
 
 fn method_not_allowed_response(methods: &[&str]) -> Response {

@@ -8,13 +8,13 @@ use bytes::Bytes;
 use prost::Message as _;
 use pushrail_api::event_lines::outcome::{Refusal, as_json};
 use pushrail_api::event_lines::{self, Defaults, Fault, Numbered};
+use pushrail_api::failure;
 use pushrail_api::v1::{PublishBatchRequest, PublishBatchResponse, PublishResult, publish_result};
-use pushrail_api::{failure, json};
 use pushrail_model::limits;
 use tonic::Status;
 
 use crate::http::problem::HttpProblem;
-use crate::http::{HttpApi, IDEMPOTENCY_KEY, optional_header};
+use crate::http::{HttpApi, IDEMPOTENCY_KEY, optional_header, typed};
 use crate::operations::error::ApiError;
 use crate::operations::status;
 
@@ -38,9 +38,8 @@ pub(super) async fn publish(
     let request = PublishBatchRequest {
         events: events.iter().map(|numbered| numbered.event.clone()).collect(),
     };
-    let path = "/pushrail.v1.Publisher/PublishBatch";
     let response = operations
-        .call_encoded(path, request.encode_to_vec().into(), parts)
+        .call_encoded(typed::PUBLISH_BATCH, request.encode_to_vec().into(), parts)
         .await?;
     let response = PublishBatchResponse::decode(response).map_err(|_| HttpProblem::undecodable_response())?;
     let mut results = response.results.into_iter();
@@ -137,7 +136,7 @@ fn publish_result_to_json(
 ) -> serde_json::Value {
     let rejection = match result.and_then(|result| result.result) {
         Some(publish_result::Result::Accepted(receipt)) => {
-            return as_json(numbered, index, Ok(json::of(&receipt)));
+            return as_json(numbered, index, Ok(typed::receipt_to_json(&receipt)));
         }
         Some(publish_result::Result::Error(error)) => Refusal::of(&failure::from_message(&error), index),
         None => Refusal::of(

@@ -16,7 +16,7 @@ use url::form_urlencoded;
 
 use crate::http::cloud_events;
 use crate::http::problem::HttpProblem;
-use crate::http::{HttpApi, IDEMPOTENCY_KEY, json_response, optional_header};
+use crate::http::{HttpApi, IDEMPOTENCY_KEY, json_response, optional_header, typed};
 
 pub(super) const JSON: &str = "application/json";
 const FORM: &str = "application/x-www-form-urlencoded";
@@ -46,9 +46,9 @@ pub(super) fn format_and_tenant_from_path(path: &str) -> Option<(PublishFormat, 
 /// Returns the gRPC method that a request of this form calls.
 pub(super) fn grpc_method(form: PublishFormat, parts: &Parts) -> &'static str {
     if form == PublishFormat::Lines || media_type(parts) == CLOUD_EVENTS {
-        "/pushrail.v1.Publisher/PublishBatch"
+        typed::PUBLISH_BATCH
     } else {
-        "/pushrail.v1.Publisher/Publish"
+        typed::PUBLISH
     }
 }
 
