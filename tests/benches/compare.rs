@@ -16,7 +16,12 @@ use harness::process::pushrail_binary;
 use serde_json::Value;
 
 /// The `pushrail bench` arguments of each workload, and the results to compare for that workload.
-const WORKLOADS: [(&str, &[&str]); 8] = [
+const WORKLOADS: [(&str, &[&str]); 10] = [
+    (
+        "deliver --production --tls --warm-up 3s",
+        &["delivered_per_second", "node_cpu_ms_per_event"],
+    ),
+    ("latency --production --tls", &["received_ms/p50"]),
     (
         "deliver --many-tenants",
         &["published_per_second", "delivered_per_second"],

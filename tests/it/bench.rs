@@ -79,6 +79,25 @@ fn bench_reports_cpu_and_memory_of_own_nodes() {
 }
 
 #[test]
+fn production_bench_counts_each_delivery_of_an_event() {
+    let home = tempfile::tempdir().unwrap();
+    let terminal = CliTerminal::without_cluster(home.path());
+
+    let report = terminal.run_ok(&format!(
+        "{BRIEF} latency drain --nodes 1 --production --tls --tenants 4 --fan-out 3 --receiver-delay 10ms \
+         --filters --transforms --warm-up 50ms"
+    ));
+
+    let report: Value = serde_json::from_str(&report).unwrap();
+    let counts = |mode: usize| ["published", "delivered"].map(|name| report["modes"][mode][name].as_u64());
+    assert_eq!(
+        [counts(0), counts(1)],
+        [[Some(15), Some(45)], [Some(0), Some(90)]],
+        "{report}"
+    );
+}
+
+#[test]
 fn tls_bench_does_not_wait_for_failing_tenants() {
     let home = tempfile::tempdir().unwrap();
     let terminal = CliTerminal::without_cluster(home.path());

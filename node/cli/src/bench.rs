@@ -1,5 +1,6 @@
 //! `pushrail bench`: measures a cluster through the public API, using its own tenants and receiver.
 
+mod http;
 mod load;
 mod machine;
 mod modes;
@@ -12,7 +13,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, ValueEnum as _};
+use clap::{ArgGroup, Args, ValueEnum as _};
 use pushrail_api::Client;
 use pushrail_model::units::{describe_size_range, parse_size};
 use tokio::signal::unix::{SignalKind, signal};
@@ -37,6 +38,7 @@ them afterwards. Their events stay on disk for a day.
 
 Examples:
   pushrail bench --nodes 3
+  pushrail bench deliver --nodes 3 --production --tls
   pushrail bench deliver latency --nodes 3 --many-tenants --rate 300")]
 pub struct BenchArgs {
     #[command(flatten)]
@@ -47,6 +49,8 @@ pub struct BenchArgs {
 
 /// The benchmark's options.
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("tenant_workload").args(["production", "many_tenants"]))]
+#[command(group = ArgGroup::new("scripts").multiple(true))]
 pub(crate) struct BenchOptions {
     /// What to measure [default: all]
     #[arg(value_name = "MODE")]
@@ -64,6 +68,9 @@ pub(crate) struct BenchOptions {
     /// How long each mode publishes
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_run_time)]
     time: Duration,
+    /// Publish for this long before each measurement, so that connections are open and scripts are compiled
+    #[arg(long, value_name = "DURATION", value_parser = parse_run_time)]
+    warm_up: Option<Duration>,
     /// Number of concurrent calls [default: 64, or 8 with batches]
     #[arg(long, value_name = "NUMBER", value_parser = range_parser(1, 4096))]
     callers: Option<u32>,
@@ -73,14 +80,33 @@ pub(crate) struct BenchOptions {
     /// Size of a payload
     #[arg(long, value_name = "SIZE", default_value = "1KiB", value_parser = parse_payload_size)]
     size: usize,
-    /// Publish for many tenants with one webhook each. Of every 100 webhooks, 94 respond after 100 ms, 5 fail and 1
+    /// Publish as a product does: with the SDKs' HTTP calls, an API key and idempotency keys, for many tenants whose
+    /// webhooks all succeed. Requires --nodes
+    #[arg(long, requires = "nodes", conflicts_with_all = ["destinations", "listen"])]
+    production: bool,
+    /// Publish over gRPC for many tenants with one webhook each. Of every 100 webhooks, 94 respond after 100 ms, 5 fail and 1
     /// hangs, so 94% of the events are delivered. Requires --nodes
     #[arg(long, requires = "nodes", conflicts_with_all = ["destinations", "listen"])]
     many_tenants: bool,
-    /// Number of tenants for --many-tenants
+    /// Number of tenants for --production or --many-tenants
     #[arg(long, value_name = "NUMBER", default_value = "2000", value_parser = range_parser(1, 100_000))]
-    #[arg(requires = "many_tenants")]
+    #[arg(requires = "tenant_workload")]
     tenants: u32,
+    /// How long the webhooks of --production or --many-tenants take to respond, up to 10s
+    #[arg(long, value_name = "DURATION", default_value = "100ms", value_parser = parse_receiver_delay)]
+    #[arg(requires = "tenant_workload")]
+    receiver_delay: Duration,
+    /// Number of webhooks that receive each event, for --production
+    #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = range_parser(1, 100))]
+    #[arg(requires = "production", conflicts_with = "many_tenants")]
+    fan_out: u32,
+    /// Percentage of the tenants whose webhooks never respond, for --production
+    #[arg(long, value_name = "PERCENT", default_value = "0", value_parser = range_parser(0, 99))]
+    #[arg(requires = "production", conflicts_with = "many_tenants")]
+    hanging: u32,
+    /// Use TLS for publishing and for the webhooks. Requires --nodes
+    #[arg(long, requires = "nodes", conflicts_with = "listen")]
+    tls: bool,
     /// Use HTTPS for the webhooks. Requires --nodes
     #[arg(long, requires = "nodes", conflicts_with = "listen")]
     tls_receiver: bool,
@@ -96,9 +122,15 @@ pub(crate) struct BenchOptions {
     /// Give each event an idempotency key
     #[arg(long)]
     idempotency_keys: bool,
-    /// Give each route a filter that all events pass
-    #[arg(long)]
+    /// Give each route a different filter that all events pass
+    #[arg(long, group = "scripts")]
     filters: bool,
+    /// Give each webhook a different transform
+    #[arg(long, group = "scripts")]
+    transforms: bool,
+    /// Sort a list in each filter and transform. Such scripts need runtimes with frozen built-in objects
+    #[arg(long, requires = "scripts")]
+    mutating_scripts: bool,
     /// The address on which the benchmark's webhook receiver listens, if you do not use --nodes. The nodes must be able
     /// to reach this address, and their `delivery.allowed_networks` setting must allow it
     #[arg(
@@ -111,6 +143,20 @@ pub(crate) struct BenchOptions {
     /// The same as -o json
     #[arg(long)]
     json: bool,
+}
+
+impl BenchOptions {
+    /// Whether each webhook or group of webhooks has a tenant of its own.
+    fn has_many_tenants(&self) -> bool {
+        self.production || self.many_tenants
+    }
+}
+
+fn parse_receiver_delay(text: &str) -> Result<Duration, String> {
+    // A longer delay would approach the timeout of an attempt.
+    pushrail_api::duration::parse(text)
+        .filter(|delay| *delay <= Duration::from_secs(10))
+        .ok_or_else(|| "expected a duration from 0s to 10s, such as 100ms".to_owned())
 }
 
 fn parse_run_time(text: &str) -> Result<Duration, String> {
@@ -151,8 +197,10 @@ async fn measure_all_modes(session: &Session, options: &BenchOptions) -> Result<
     for &mode in modes {
         session.print_note(&format!("measuring {}", mode.name()));
         let tenants = BenchTenants::new(options);
+        let uses_tls = options.tls || options.tls_receiver;
+        let webhooks = tenants.webhooks.len();
         let receiver =
-            BenchReceiver::start(options.listen, options.tls_receiver, tenants.webhooks.len()).await?;
+            BenchReceiver::start(options.listen, uses_tls, webhooks, options.receiver_delay).await?;
         measured.push(match options.nodes {
             Some(count) => {
                 let nodes = LocalCluster::start(count, options, receiver.certificate.as_deref()).await?;

@@ -8,6 +8,7 @@ use pushrail_api::{Client, v1};
 use rand::distr::{Alphanumeric, SampleString as _};
 
 use crate::bench::BenchOptions;
+use crate::bench::http::HttpPublisher;
 use crate::bench::receiver::BenchReceiver;
 use crate::bench::tenants::BenchTenants;
 use crate::error::CliError;
@@ -22,6 +23,8 @@ const TEXT_BYTES: usize = 4 * 1024 * 1024;
 /// Generates the load for one measurement. Calls are distributed round-robin over all nodes that the client knows.
 pub(super) struct LoadGenerator<'a> {
     clients: Vec<Client>,
+    /// If set, it publishes instead of `clients`.
+    http: Option<&'a HttpPublisher>,
     tenants: &'a BenchTenants,
     receiver: &'a BenchReceiver,
     options: &'a BenchOptions,
@@ -33,6 +36,7 @@ pub(super) struct LoadGenerator<'a> {
 impl<'a> LoadGenerator<'a> {
     pub(super) fn new(
         client: &Client,
+        http: Option<&'a HttpPublisher>,
         tenants: &'a BenchTenants,
         receiver: &'a BenchReceiver,
         options: &'a BenchOptions,
@@ -45,6 +49,7 @@ impl<'a> LoadGenerator<'a> {
         }
         Self {
             clients: client.others().chain([client.clone()]).collect(),
+            http,
             tenants,
             receiver,
             options,
@@ -52,6 +57,11 @@ impl<'a> LoadGenerator<'a> {
             generated: Cell::new(0),
             latencies: RefCell::default(),
         }
+    }
+
+    /// The number of events that it takes to reach every webhook.
+    pub(super) fn target_count(&self) -> usize {
+        self.tenants.webhooks.len() / self.options.fan_out as usize
     }
 
     /// The number of events generated so far.
@@ -95,7 +105,10 @@ impl<'a> LoadGenerator<'a> {
         let client = &self.clients[call_index % self.clients.len()];
         let started_at = Instant::now();
         let action = || "publish".to_owned();
-        if size == 1 {
+        if let Some(http) = self.http {
+            http.publish(call_index, &Vec::from_iter((0..size).map(|_| self.next_event())))
+                .await?;
+        } else if size == 1 {
             client
                 .publish(v1::PublishRequest {
                     event: Some(self.next_event()),
@@ -120,17 +133,17 @@ impl<'a> LoadGenerator<'a> {
 
     fn next_event(&self) -> v1::NewEvent {
         let number = self.generated.replace(self.generated.get() + 1);
-        let webhooks = &self.tenants.webhooks;
-        // With many tenants, each webhook first gets one event, and later events go to random webhooks. With one
-        // tenant, events go to the webhooks in turn.
-        let webhook = if self.options.many_tenants && number >= webhooks.len() {
-            &webhooks[rand::random_range(0..webhooks.len())]
+        // With many tenants, each tenant first gets one event, and later events go to random tenants. With one tenant,
+        // events go to the webhooks in turn.
+        let target = if self.options.has_many_tenants() && number >= self.target_count() {
+            rand::random_range(0..self.target_count())
         } else {
-            &webhooks[number % webhooks.len()]
+            number % self.target_count()
         };
+        let webhook = &self.tenants.webhooks[target * self.options.fan_out as usize];
         let mut payload = self
             .receiver
-            .register_published_event(webhook.behavior)
+            .register_published_event(webhook.behavior, self.options.fan_out)
             .into_bytes();
         payload.extend(br#","total":120,"country":"CH","text":""#);
         let length = self.options.size - payload.len() - 2;
@@ -140,10 +153,13 @@ impl<'a> LoadGenerator<'a> {
         payload.extend(br#""}"#);
         v1::NewEvent {
             tenant: webhook.tenant.clone(),
-            event_type: webhook.name.clone(),
+            event_type: webhook.event_type.clone(),
             content_type: "application/json".to_owned(),
             payload: payload.into(),
-            idempotency_key: if self.options.idempotency_keys {
+            idempotency_key: if self.options.production {
+                // The SDKs' keys are random UUIDs, which are scattered over the store.
+                format!("{:036x}", rand::random::<u128>())
+            } else if self.options.idempotency_keys {
                 number.to_string()
             } else {
                 String::new()

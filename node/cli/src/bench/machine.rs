@@ -39,7 +39,7 @@ pub(super) async fn measure_baseline(options: &BenchOptions) -> Result<MachineBa
         "write to the directory {} (--dir)",
         options.dir.display()
     )))?;
-    let receiver = BenchReceiver::start(loopback(0), false, 1).await?;
+    let receiver = BenchReceiver::start(loopback(0), false, 1, Duration::ZERO).await?;
     let started_at = Instant::now();
     let senders =
         (0..CONNECTIONS).map(|_| post_repeatedly_until(receiver.address, &payload, started_at + time));

@@ -56,7 +56,8 @@ pub(super) struct BenchRun<'a> {
 
 impl BenchRun<'_> {
     pub(super) async fn measure(&self, mode: BenchMode) -> Result<ModeResult, CliError> {
-        let load = LoadGenerator::new(self.client, self.tenants, self.receiver, self.options);
+        let http = self.nodes.and_then(|nodes| nodes.http.as_ref());
+        let load = LoadGenerator::new(self.client, http, self.tenants, self.receiver, self.options);
         self.prepare(mode, &load).await?;
         load.take_latencies();
         self.receiver.take_tls_handshake_counts();
@@ -74,7 +75,9 @@ impl BenchRun<'_> {
         let published = load.event_count() - published;
         let delivered = self.receiver.arrived_count() - arrived;
         let rate = |count: usize| (count > 0).then(|| count as f64 / seconds);
-        let per_event = |time: Duration| time.as_secs_f64() * 1e3 / published.max(delivered).max(1) as f64;
+        let per_event = |time: Duration| {
+            time.as_secs_f64() * 1e3 / published.max(delivered / self.options.fan_out as usize).max(1) as f64
+        };
         let measured = ModeResult {
             mode: mode.name(),
             seconds,
@@ -103,8 +106,13 @@ impl BenchRun<'_> {
     async fn prepare(&self, mode: BenchMode, load: &LoadGenerator<'_>) -> Result<(), CliError> {
         // Warm up by sending one event to each destination. This confirms that the destination's shard has an owner,
         // and opens the connections.
-        load.publish_at_max_rate(CALLERS, iter::repeat_n(1, self.tenants.webhooks.len()))
+        load.publish_at_max_rate(CALLERS, iter::repeat_n(1, load.target_count()))
             .await?;
+        if let Some(warm_up) = self.options.warm_up {
+            let until = Instant::now() + warm_up;
+            let sizes = iter::repeat(1).take_while(|_| Instant::now() < until);
+            load.publish_at_max_rate(CALLERS, sizes).await?;
+        }
         self.receiver.wait_for_all_events().await?;
         if matches!(
             mode,

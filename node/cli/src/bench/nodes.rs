@@ -1,13 +1,16 @@
 //! Starts a temporary cluster on this machine, one process per node, and measures its CPU time and memory.
 
 use std::fs::{self, File};
-use std::path::Path;
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use pushrail_api::{Client, ClientOptions, Patience, v1};
+use pushrail_api::{Client, ClientOptions, Patience, Trust, v1};
 use tempfile::TempDir;
 
+use crate::bench::http::HttpPublisher;
 use crate::bench::{BenchOptions, cli_error_mapper};
 use crate::error::CliError;
 use crate::ports::{self, loopback};
@@ -21,8 +24,18 @@ const TICK: Duration = Duration::from_millis(10);
 /// A running cluster. Dropping it kills the nodes and deletes their data.
 pub(super) struct LocalCluster {
     pub(super) client: Client,
+    /// The publisher of the production workload.
+    pub(super) http: Option<HttpPublisher>,
     processes: Vec<Child>,
     dir: TempDir,
+}
+
+/// The credentials with which the benchmark calls its nodes.
+struct NodeAccess {
+    /// The nodes' self-signed certificate and its private key in PEM format, if they use TLS.
+    certificate: Option<(String, String)>,
+    /// The bootstrap key, if the nodes require API keys.
+    bootstrap_key: Option<String>,
 }
 
 /// The CPU time that was used.
@@ -62,8 +75,11 @@ impl LocalCluster {
             http: loopback(ports[2]).to_string(),
         };
         let members: Vec<_> = ports.chunks(3).zip(1..).map(member).collect();
+        let access =
+            NodeAccess::generate(options).map_err(cli_error_mapper("create the nodes' certificate"))?;
         let mut nodes = Self {
-            client: long_timeout_client(&members)?,
+            client: access.client(&members)?,
+            http: None,
             processes: Vec::new(),
             dir: dir.map_err(cli_error_mapper(format!(
                 "write to the directory {}",
@@ -79,11 +95,23 @@ impl LocalCluster {
             "delivery.allowed_networks=127.0.0.0/8".to_owned(),
             "log.level=error".to_owned(),
         ];
-        if let Some(certificate) = trusted {
-            let path = std::path::absolute(nodes.dir.path().join("receiver.pem"));
-            let written = path.and_then(|path| fs::write(&path, certificate).map(|()| path));
-            let path = written.map_err(cli_error_mapper("write the receiver's certificate"))?;
-            settings.push(format!("egress.ca_file={}", path.display()));
+        settings.extend(options.production.then(|| "auth.required=on".to_owned()));
+        let (certificate, private_key) = access
+            .certificate
+            .as_ref()
+            .map(|(pem, key)| (&**pem, &**key))
+            .unzip();
+        for (setting, content) in [
+            ("egress.ca_file", trusted),
+            ("tls.certificate_file", certificate),
+            ("tls.key_file", private_key),
+            ("auth.bootstrap_key_file", access.bootstrap_key.as_deref()),
+        ] {
+            if let Some(content) = content {
+                let path = write_private_file(&nodes.dir.path().join(setting), content);
+                let path = path.map_err(cli_error_mapper(format!("write the file for {setting}")))?;
+                settings.push(format!("{setting}={}", path.display()));
+            }
         }
         for member in &members {
             let process = spawn_node(&program, nodes.dir.path(), member, &settings);
@@ -91,13 +119,32 @@ impl LocalCluster {
                 .processes
                 .push(process.map_err(cli_error_mapper(format!("run {}", program.display())))?);
         }
-        tokio::time::timeout(START_LIMIT, nodes.form_cluster(members))
+        let origins = members.iter().map(|member| access.origin(&member.http)).collect();
+        tokio::time::timeout(START_LIMIT, nodes.form_cluster(members, &access))
             .await
             .map_err(cli_error_mapper("form the cluster"))??;
+        if options.production {
+            let publisher = HttpPublisher::new(origins, nodes.create_backend_key().await?, certificate);
+            nodes.http = Some(publisher.map_err(cli_error_mapper("create an HTTP client"))?);
+        }
         Ok(nodes)
     }
 
-    async fn form_cluster(&mut self, members: Vec<v1::MemberAddresses>) -> Result<(), CliError> {
+    /// Creates the kind of key that a product's backend has, and returns its secret.
+    async fn create_backend_key(&self) -> Result<String, CliError> {
+        let request = v1::CreateApiKeyRequest {
+            role: v1::Role::Backend.into(),
+            ..Default::default()
+        };
+        let created = self.client.create_api_key(request).await;
+        Ok(created.with_action(|| "create an API key".to_owned())?.secret)
+    }
+
+    async fn form_cluster(
+        &mut self,
+        members: Vec<v1::MemberAddresses>,
+        access: &NodeAccess,
+    ) -> Result<(), CliError> {
         for (process, member) in self.processes.iter_mut().zip(&members) {
             while tokio::net::TcpStream::connect(&member.client).await.is_err() {
                 if let Ok(Some(status)) = process.try_wait() {
@@ -109,7 +156,8 @@ impl LocalCluster {
             }
             // A node accepts connections before it has opened its data. Wait for a response, because forming the
             // cluster fails if a node is slow to respond.
-            long_timeout_client(std::slice::from_ref(member))?
+            access
+                .client(std::slice::from_ref(member))?
                 .cluster_status(v1::ClusterStatusRequest {})
                 .await
                 .with_action(|| format!("start node {}", member.node))?;
@@ -170,15 +218,62 @@ impl LocalCluster {
     }
 }
 
-/// Returns a client for these nodes whose calls may take as long as a node may take to start.
-fn long_timeout_client(members: &[v1::MemberAddresses]) -> Result<Client, CliError> {
-    let options = ClientOptions {
-        deadline: START_LIMIT,
-        patience: Patience::Whole,
-        ..ClientOptions::default()
-    };
-    Client::with_options(members.iter().map(|member| &member.client), options)
-        .with_action(|| "start nodes".to_owned())
+impl NodeAccess {
+    fn generate(options: &BenchOptions) -> Result<Self, rcgen::Error> {
+        let pair = options
+            .tls
+            .then(|| rcgen::generate_simple_self_signed([loopback(0).ip().to_string()]));
+        Ok(Self {
+            certificate: pair
+                .transpose()?
+                .map(|pair| (pair.cert.pem(), pair.signing_key.serialize_pem())),
+            bootstrap_key: options
+                .production
+                .then(|| format!("{:032x}", rand::random::<u128>())),
+        })
+    }
+
+    fn origin(&self, address: &str) -> String {
+        let scheme = if self.certificate.is_some() {
+            "https"
+        } else {
+            "http"
+        };
+        format!("{scheme}://{address}")
+    }
+
+    /// Returns a client for these nodes whose calls may take as long as a node may take to start.
+    fn client(&self, members: &[v1::MemberAddresses]) -> Result<Client, CliError> {
+        let options = ClientOptions {
+            deadline: START_LIMIT,
+            patience: Patience::Whole,
+            ..ClientOptions::default()
+        };
+        let trust = self
+            .certificate
+            .as_ref()
+            .map_or(Ok(Trust::public()), |(pem, _)| Trust::only(pem.as_bytes()));
+        let origins = members.iter().map(|member| self.origin(&member.client));
+        let client = trust.and_then(|trust| Client::with_trust(origins, options, &trust));
+        let client = client.with_action(|| "start nodes".to_owned())?;
+        Ok(match &self.bootstrap_key {
+            Some(key) => client
+                .with_api_key(key)
+                .expect("hexadecimal digits are a valid header"),
+            None => client,
+        })
+    }
+}
+
+/// Writes a file that only this user can read, and returns its absolute path.
+fn write_private_file(path: &Path, content: &str) -> std::io::Result<PathBuf> {
+    let mut file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)?;
+    file.write_all(content.as_bytes())?;
+    std::path::absolute(path)
 }
 
 /// Reads a process's id, parent and CPU time from its directory in `/proc`.

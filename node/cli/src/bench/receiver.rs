@@ -31,8 +31,6 @@ const BODY_BYTES_MAX: usize = 1024 * 1024;
 /// If no event arrives for this long, the receiver stops waiting and reports the remaining events as missing.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
-/// The response time of a slow webhook.
-const SLOW: Duration = Duration::from_millis(100);
 /// The size of the listening socket's accept queue. It is large because thousands of tenants connect at once, and a
 /// connection that does not fit is retried only after a second.
 const LISTEN_BACKLOG: u32 = 4096;
@@ -52,7 +50,7 @@ const WEBHOOKS_PER_PORT: usize = 2000;
 pub(super) enum WebhookBehavior {
     /// Responds with 200 immediately.
     Instant,
-    /// Responds with 200 after 100 ms.
+    /// Responds with 200 after the receiver's delay.
     Slow,
     /// Responds with 503.
     Failing,
@@ -95,13 +93,15 @@ pub(super) struct BenchReceiver {
 
 #[derive(Default)]
 struct ArrivalStats {
-    /// The time at which each event was published, indexed by the event's number. An entry is `None` once the event has
-    /// arrived, or if the event goes to a failing or hanging webhook.
-    published: Vec<Option<Instant>>,
-    /// The number of published events that must arrive. Events for failing and hanging webhooks are not counted.
+    /// For each event's number, the time at which it was published, and a bit for each of its webhooks that must still
+    /// receive it. Failing and hanging webhooks have no bit.
+    published: Vec<(Instant, u128)>,
+    /// The number of deliveries that must arrive.
     expected: usize,
-    /// The time from each event's publish call to its arrival, in order of arrival.
+    /// The time from each delivery's publish call to its arrival, in order of arrival.
     latencies: Vec<Duration>,
+    /// The response time of a slow webhook.
+    delay: Duration,
     handshakes: HandshakeCounts,
 }
 
@@ -118,6 +118,7 @@ impl BenchReceiver {
         address: SocketAddr,
         uses_tls: bool,
         webhooks: usize,
+        delay: Duration,
     ) -> Result<Self, CliError> {
         let action = format!("listen on {address}");
         // Every tenant has its own connections, so the receiver needs many file descriptors.
@@ -129,7 +130,10 @@ impl BenchReceiver {
         let (acceptor, certificate) = tls
             .map_err(cli_error_mapper("create the receiver's certificate"))?
             .unzip();
-        let arrivals = Arc::default();
+        let arrivals = Arc::new(Mutex::new(ArrivalStats {
+            delay,
+            ..ArrivalStats::default()
+        }));
         let limit = current.and_then(|limit| usize::try_from(limit).ok());
         let limit = limit.unwrap_or(Semaphore::MAX_PERMITS);
         let keep_alive_permits = Arc::new(Semaphore::new(limit - FILES_RESERVED.min(limit / 2)));
@@ -158,28 +162,30 @@ impl BenchReceiver {
         })
     }
 
-    /// Returns the URL of the webhook with this number and behavior.
-    pub(super) fn url(&self, number: usize, behavior: WebhookBehavior) -> String {
+    /// Returns the URL of the webhook with this number and behavior. `copy` is its index among those that receive the
+    /// same events.
+    pub(super) fn url(&self, number: usize, copy: u32, behavior: WebhookBehavior) -> String {
         let scheme = if self.certificate.is_some() {
             "https"
         } else {
             "http"
         };
         let (address, _) = self.listeners[number / WEBHOOKS_PER_PORT % self.listeners.len()];
-        format!("{scheme}://{address}{}", behavior.path())
+        format!("{scheme}://{address}{}?{copy}", behavior.path())
     }
 
-    /// Records that an event is being published to a webhook with this behavior. Returns the start of the event's
-    /// payload, which contains the number that identifies the event on arrival.
-    pub(super) fn register_published_event(&self, behavior: WebhookBehavior) -> String {
+    /// Records that an event is being published to `fan_out` webhooks with this behavior. Returns the start of the
+    /// event's payload, which contains the number that identifies the event on arrival.
+    pub(super) fn register_published_event(&self, behavior: WebhookBehavior, fan_out: u32) -> String {
         let is_accepted = matches!(behavior, WebhookBehavior::Instant | WebhookBehavior::Slow);
+        let deliveries = if is_accepted { fan_out } else { 0 };
         let mut arrivals = lock(&self.arrivals);
-        arrivals.expected += usize::from(is_accepted);
-        arrivals.published.push(is_accepted.then(Instant::now));
+        arrivals.expected += deliveries as usize;
+        arrivals.published.push((Instant::now(), (1 << deliveries) - 1));
         format!("{PAYLOAD_PREFIX}{}", arrivals.published.len() - 1)
     }
 
-    /// The number of events that have arrived.
+    /// The number of deliveries that have arrived.
     pub(super) fn arrived_count(&self) -> usize {
         lock(&self.arrivals).latencies.len()
     }
@@ -294,17 +300,25 @@ async fn respond(
     let behavior = WebhookBehavior::ALL
         .into_iter()
         .find(|behavior| behavior.path() == request.uri().path());
+    let copy = request.uri().query().and_then(|copy| copy.parse().ok());
+    let bit = copy.and_then(|copy| 1_u128.checked_shl(copy)).unwrap_or(0);
+    let delay = lock(&arrivals).delay;
     let body = Limited::new(request.into_body(), BODY_BYTES_MAX).collect().await;
     if let Some(number) = body.ok().and_then(|body| parse_event_number(&body.to_bytes())) {
         let mut arrivals = lock(&arrivals);
-        if let Some(published) = arrivals.published.get_mut(number).and_then(Option::take) {
-            arrivals.latencies.push(published.elapsed());
+        if let Some((published, missing)) = arrivals.published.get_mut(number)
+            && *missing & bit != 0
+        {
+            *missing ^= bit;
+            let latency = published.elapsed();
+            arrivals.latencies.push(latency);
         }
     }
     let mut response = Response::default();
     match behavior {
         None | Some(WebhookBehavior::Instant) => {}
-        Some(WebhookBehavior::Slow) => tokio::time::sleep(SLOW).await,
+        Some(WebhookBehavior::Slow) if delay.is_zero() => {}
+        Some(WebhookBehavior::Slow) => tokio::time::sleep(delay).await,
         Some(WebhookBehavior::Failing) => *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE,
         Some(WebhookBehavior::Hanging) => std::future::pending().await,
     }

@@ -13,15 +13,17 @@ use crate::times;
 
 /// The shortest retention period that a tenant can have.
 const RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
-const FILTER: &str = "data.total > 100 && ['CH', 'DE'].includes(data.country)";
 /// The number of concurrent calls that create, change or delete the webhooks.
 const CONCURRENCY: usize = 64;
 
-/// A webhook of the benchmark. It receives an event of its tenant if the event's type equals the webhook's name.
+/// A webhook of the benchmark. It receives an event of its tenant if the event has the webhook's type.
 pub(super) struct BenchWebhook {
     number: usize,
+    /// The webhook's index among those that receive the same events.
+    copy: u32,
+    name: String,
     pub(super) tenant: String,
-    pub(super) name: String,
+    pub(super) event_type: String,
     pub(super) behavior: WebhookBehavior,
 }
 
@@ -31,7 +33,9 @@ pub(super) struct BenchTenants {
     pub(super) name: String,
     ids: Vec<String>,
     pub(super) webhooks: Vec<BenchWebhook>,
-    filter: &'static str,
+    has_filters: bool,
+    has_transforms: bool,
+    has_mutating_scripts: bool,
 }
 
 impl BenchTenants {
@@ -42,20 +46,39 @@ impl BenchTenants {
             Some(_) => "bench".to_owned(),
             None => format!("bench-{:016x}", rand::random::<u64>()),
         };
-        let in_own_tenant = |number: u32| BenchWebhook {
-            number: number as usize,
-            tenant: format!("{name}-{number}"),
-            name: "webhook".to_owned(),
-            behavior: WebhookBehavior::for_tenant(number),
+        let in_own_tenant = |number: u32| {
+            let (tenant, copy) = (number / options.fan_out, number % options.fan_out);
+            BenchWebhook {
+                number: number as usize,
+                copy,
+                name: if copy == 0 {
+                    "webhook".to_owned()
+                } else {
+                    format!("webhook-{copy}")
+                },
+                tenant: format!("{name}-{tenant}"),
+                event_type: "webhook".to_owned(),
+                behavior: if options.many_tenants {
+                    WebhookBehavior::for_tenant(tenant)
+                } else if (tenant + 1) * options.hanging % 100 < options.hanging {
+                    WebhookBehavior::Hanging
+                } else {
+                    WebhookBehavior::Slow
+                },
+            }
         };
         let in_shared_tenant = |number: u32| BenchWebhook {
             number: number as usize,
-            tenant: name.clone(),
+            copy: 0,
             name: format!("hook-{number}"),
+            tenant: name.clone(),
+            event_type: format!("hook-{number}"),
             behavior: WebhookBehavior::Instant,
         };
-        let webhooks: Vec<BenchWebhook> = if options.many_tenants {
-            (0..options.tenants).map(in_own_tenant).collect()
+        let webhooks: Vec<BenchWebhook> = if options.has_many_tenants() {
+            (0..options.tenants * options.fan_out)
+                .map(in_own_tenant)
+                .collect()
         } else {
             (0..options.destinations).map(in_shared_tenant).collect()
         };
@@ -65,8 +88,24 @@ impl BenchTenants {
             name,
             ids,
             webhooks,
-            filter: if options.filters { FILTER } else { "" },
+            has_filters: options.filters,
+            has_transforms: options.transforms,
+            has_mutating_scripts: options.mutating_scripts,
         }
+    }
+
+    /// Returns a webhook's filter and transform, which differ from those of all other webhooks. Either may be empty.
+    fn scripts(&self, webhook: &BenchWebhook) -> [String; 2] {
+        let sort = if self.has_mutating_scripts { ".sort()" } else { "" };
+        let is_listed = format!("['DE', 'CH', '{}']{sort}.includes(data.country)", webhook.number);
+        [
+            (self.has_filters, format!("data.total > 100 && {is_listed}")),
+            (
+                self.has_transforms,
+                format!("({{number: data.number, listed: {is_listed}, text: data.text}})"),
+            ),
+        ]
+        .map(|(is_used, script)| if is_used { script } else { String::new() })
     }
 
     /// Creates the tenants, their webhooks and their routes.
@@ -89,12 +128,14 @@ impl BenchTenants {
         })
         .await?;
         try_for_each_concurrently(&self.webhooks, |webhook| async move {
+            let [filter, transform] = self.scripts(webhook);
+            let url = receiver.url(webhook.number, webhook.copy, webhook.behavior);
             let request = v1::CreateDestinationRequest {
                 tenant: webhook.tenant.clone(),
                 destination: webhook.name.clone(),
                 kind: "webhook".to_owned(),
-                settings: serde_json::json!({ "url": receiver.url(webhook.number, webhook.behavior) })
-                    .to_string(),
+                settings: serde_json::json!({ "url": url }).to_string(),
+                transform,
                 ..Default::default()
             };
             let created = client.create_destination(request).await;
@@ -102,9 +143,9 @@ impl BenchTenants {
             created.with_action(|| format!("create a webhook to the receiver at {address} (--listen)"))?;
             let request = v1::CreateRouteRequest {
                 tenant: webhook.tenant.clone(),
-                pattern: webhook.name.clone(),
+                pattern: webhook.event_type.clone(),
                 destination: webhook.name.clone(),
-                filter: self.filter.to_owned(),
+                filter,
                 ..Default::default()
             };
             let created = client.create_route(request).await;
