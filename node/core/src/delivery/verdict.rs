@@ -55,12 +55,14 @@ fn decide_retry(failure: &Failure, input: &VerdictInput<'_>) -> Verdict {
     // If the receiver requested a delay that fits in the retry window, wait that long, or for the policy's delay if
     // that is longer. If the receiver requested no delay but the failure is a signal to slow down, wait at least the
     // policy's minimum delay.
-    let after = match input.retry_after {
-        // The requested delay is too long for the retry window, so schedule one last attempt shortly before the window
-        // ends. This happens only once, because the time left (`last`) is zero after that attempt.
+    let after = match input
+        .retry_after
+        .or(failure.slow_down.then_some(policy.min_delay))
+    {
+        // That delay is too long for the retry window, so schedule one last attempt shortly before the window ends.
+        // This happens only once, because the time left (`last`) is zero after that attempt.
         Some(requested) if requested > last && last > delay => last,
         Some(requested) => delay.max(requested),
-        None if failure.slow_down => delay.max(policy.min_delay),
         None => delay,
     };
     if after > remaining {
