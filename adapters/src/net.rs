@@ -10,7 +10,7 @@ pub(crate) mod connector;
 pub mod guard;
 pub(crate) mod idle;
 pub(crate) mod lookups;
-mod open_files;
+pub mod open_files;
 pub mod proxy;
 pub mod reachability;
 pub(crate) mod records;

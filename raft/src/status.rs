@@ -2,7 +2,7 @@
 
 pub mod health;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use pushrail_model::ids::{BootId, LogIndex, NodeId};
@@ -195,6 +195,27 @@ pub struct DeliveryLoad {
     pub busiest: BTreeMap<ShardId, u32>,
     /// How late deliveries start because the node is short of CPU.
     pub lag: Duration,
+    /// The limits that held deliveries back.
+    pub limits: BTreeSet<DeliveryLimit>,
+}
+
+/// A limit of a node that can make due deliveries wait. The numbers are sent between nodes, and are those of the API.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, prost::Enumeration)]
+pub enum DeliveryLimit {
+    /// The setting `delivery.concurrency`.
+    Concurrency = 1,
+    /// The attempts in flight that the limit on open files allows.
+    OpenFiles = 2,
+    /// The memory for deliveries.
+    Memory = 3,
+    /// The setting `delivery.unrecorded_max`.
+    Unrecorded = 4,
+    /// The time of the script processes.
+    Scripts = 5,
+    /// The DNS lookups and the connections to databases and brokers.
+    Connections = 6,
+    /// The machine's CPU.
+    Cpu = 7,
 }
 
 /// What the leader knows about its term and the members. The shard balancer bases its decisions on this.

@@ -2,10 +2,13 @@
 
 use std::time::{Duration, Instant};
 
+use harness::cluster::ClusterOptions;
 use harness::eventually::eventually;
 use harness::load::LoadGenerator;
 use harness::response_script::ResponseScript;
+use serde_json::json;
 
+use crate::terminal::{CliTerminal, assert_contains};
 use crate::test_env::{TestEnv, WAIT_TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -70,4 +73,69 @@ async fn destination_concurrency_limit_is_enforced() {
     assert_eq!(env.receiver.peak_concurrency(&narrow.path), 3);
     let peak = env.receiver.peak_concurrency(&wide.path);
     assert!((4..=40).contains(&peak), "{peak} at once");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn default_limit_leaves_room_beside_many_hanging_requests() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let mut hanging = Vec::new();
+    for tenant in ["acme", "globex", "initech"] {
+        let script = ResponseScript::hold_until_released();
+        hanging.push(
+            env.create_webhook_with(tenant, "hook", script, |hook| hook.concurrency = 180)
+                .await,
+        );
+    }
+
+    let plan = TestEnv::load_plan("stuck", &hanging, 540);
+    LoadGenerator::start(env.cluster.apis(), plan)
+        .finish(WAIT_TIMEOUT)
+        .await
+        .unwrap();
+
+    eventually("all requests are open at once", WAIT_TIMEOUT, || async {
+        let peaks = Vec::from_iter(
+            hanging
+                .iter()
+                .map(|hook| env.receiver.peak_concurrency(&hook.path)),
+        );
+        (peaks == [180; 3]).then_some(()).ok_or(format!("{peaks:?}"))
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cluster_status_names_the_limit_that_holds_deliveries_back() {
+    for (setting, name) in [
+        ("delivery.concurrency", "concurrency"),
+        ("delivery.unrecorded_max", "unrecorded"),
+    ] {
+        let mut env =
+            TestEnv::start(ClusterOptions::three_nodes().with_setting(&format!("{setting}=8"))).await;
+        let terminal = CliTerminal::new(&mut env);
+        let owner = env.cluster.follower().await;
+        let script = ResponseScript::hold_until_released();
+        let hook = env.create_webhook_owned_by(owner, "acme", script, |_| {}).await;
+        let limits = || {
+            let status = terminal.run_json("pushrail cluster status");
+            status["members"][usize::try_from(owner).unwrap() - 1]["delivery_limits"].clone()
+        };
+
+        let plan = TestEnv::load_plan("stuck", std::slice::from_ref(&hook), 12);
+        LoadGenerator::start(env.cluster.apis(), plan)
+            .finish(WAIT_TIMEOUT)
+            .await
+            .unwrap();
+
+        let status = terminal.wait_for_output("pushrail cluster status", setting).await;
+        assert_contains(&status, &format!("node {owner}: deliveries are waiting for"));
+        assert_eq!(limits(), json!([name]));
+        assert!(env.receiver.peak_concurrency(&hook.path) <= 4);
+        env.receiver.release_held();
+        eventually("no limit is named", WAIT_TIMEOUT, || async {
+            let limits = limits();
+            (limits == json!([])).then_some(()).ok_or(limits.to_string())
+        })
+        .await;
+    }
 }

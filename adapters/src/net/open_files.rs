@@ -3,24 +3,35 @@
 
 use rustix::process::{Resource, getrlimit};
 
-/// The file descriptors that are set aside for the store's open files and for attempts in flight.
+/// The file descriptors that are set aside for the store's open files, the Raft log and `ATTEMPTS_MIN` attempts.
 const RESERVED: usize = 2048;
+/// The number of attempts that may be in flight however low the limit is.
+const ATTEMPTS_MIN: usize = 512;
+/// From this limit on, the store keeps `STORE_EXTRA` more files open (`storage/rocks/src/layout.rs`).
+const MANY_FILES: usize = 32 * 1024;
+const STORE_EXTRA: usize = 3072;
 /// The most connections that the peer port accepts (`raft/src/port.rs`).
 const PEERS_MAX: usize = 512;
 
+/// Returns the number of attempts in flight for which the process has file descriptors.
+pub fn attempts_max() -> usize {
+    ATTEMPTS_MIN + unclaimed() / 4
+}
+
 /// Returns the maximum number of idle HTTP connections to keep for reuse. Without an idle connection, a request needs a
-/// TLS handshake, so these connections get all of the file descriptors that no other limit claims.
+/// TLS handshake, so these connections get most of the file descriptors that no other limit claims.
 pub(super) fn idle_http_connections_max() -> usize {
-    // The two client ports each accept connections up to an eighth of the limit.
-    let claimed = open_files_limit() / 4
-        + PEERS_MAX
-        + 2 * relayed_connections_max()
-        + idle_non_http_connections_max()
-        + RESERVED;
-    open_files_limit()
-        .saturating_sub(claimed)
+    (unclaimed() - unclaimed() / 4)
         .max(open_files_limit() / 8)
         .min(8192)
+}
+
+fn unclaimed() -> usize {
+    let limit = open_files_limit();
+    let store = if limit < MANY_FILES { 0 } else { STORE_EXTRA };
+    // The two client ports each accept connections up to an eighth of the limit.
+    let claimed = limit / 4 + PEERS_MAX + 2 * relayed_connections_max() + idle_non_http_connections_max();
+    limit.saturating_sub(claimed + RESERVED + store)
 }
 
 /// Returns the maximum number of idle non-HTTP connections to keep for reuse.

@@ -8,7 +8,9 @@ mod resume;
 mod verify;
 
 use clap::Subcommand;
-use pushrail_api::v1::{ClusterStatusResponse, Copying, InitClusterRequest, Member, MemberAddresses};
+use pushrail_api::v1::{
+    ClusterStatusResponse, Copying, DeliveryLimit, InitClusterRequest, Member, MemberAddresses,
+};
 use serde_json::json;
 
 use crate::cluster::fetch::{fetch_status, is_uninitialized};
@@ -201,8 +203,29 @@ fn format_status(status: &ClusterStatusResponse) -> String {
     for problem in report.problems() {
         text.push_str(&format!("\n{problem}\n"));
     }
+    for member in status.members.iter().filter(|member| member.live == Some(true)) {
+        for limit in member.delivery_limits().filter_map(describe_delivery_limit) {
+            text.push_str(&format!(
+                "\nnode {}: deliveries are waiting for {limit}\n",
+                member.node_id()
+            ));
+        }
+    }
     text.push('\n');
     text + &format_members(status)
+}
+
+fn describe_delivery_limit(limit: DeliveryLimit) -> Option<&'static str> {
+    Some(match limit {
+        DeliveryLimit::Unspecified => return None,
+        DeliveryLimit::Concurrency => "attempts in flight; raise delivery.concurrency, or set it to auto",
+        DeliveryLimit::OpenFiles => "file descriptors; raise the node's limit on open files",
+        DeliveryLimit::Memory => "memory, which the requests in flight are using",
+        DeliveryLimit::Unrecorded => "earlier attempts to finish and be recorded (delivery.unrecorded_max)",
+        DeliveryLimit::Scripts => "the processes that run transforms",
+        DeliveryLimit::Connections => "DNS lookups or connections; the node's log has details",
+        DeliveryLimit::Cpu => "CPU time",
+    })
 }
 
 fn format_members(status: &ClusterStatusResponse) -> String {

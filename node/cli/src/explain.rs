@@ -359,7 +359,9 @@ fn blocked_or_in_flight_note(attempt: &next_step::Attempt, owner: &Owner, times:
         };
         format!("; waiting for {reason}{until}")
     } else if owner.node != 0 && times.is_past(attempt.due) {
-        "; it may be in progress, as attempts are recorded only when they finish".to_owned()
+        "; it may be in progress, as attempts are recorded only when they finish, or wait for a limit of the node \
+         that `pushrail cluster status` names"
+            .to_owned()
     } else {
         String::new()
     }

@@ -138,6 +138,7 @@ fn from_member(member: &v1::Member, responding_node: u64) -> Value {
         "queue_depth": member.last_seen.is_some().then_some(member.queue_depth),
         "oldest_due_age": from_duration(member.oldest_due_age),
         "deliveries_per_second": member.deliveries_per_second,
+        "delivery_limits": pushrail_api::json::of(member)["delivery_limits"],
         "disk_free_bytes": member.disk_free_bytes,
         "disk_reserve_bytes": member.disk_reserve_bytes,
         "clock_ahead": from_duration(member.clock_ahead),

@@ -145,8 +145,8 @@ pub struct NoticesConfig {
 /// Limits and networks for deliveries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeliveryConfig {
-    /// The maximum number of concurrent attempts on this node.
-    pub concurrency: usize,
+    /// The maximum number of concurrent attempts on this node. With `None`, it follows the limit on open files.
+    pub concurrency: Option<usize>,
     /// The maximum number of deliveries that have started but whose attempts are not yet recorded in the log. At this
     /// limit, no new attempt starts.
     pub unrecorded_max: usize,
@@ -320,8 +320,8 @@ impl Config {
         let delivery = DeliveryConfig {
             concurrency: keys.read_or_default(
                 "delivery.concurrency",
-                "512",
-                parsers::usize_in_range(1, 65_536),
+                "auto",
+                parsers::or_auto(parsers::usize_in_range(1, 65_536)),
             ),
             unrecorded_max: keys.read_or_default(
                 "delivery.unrecorded_max",

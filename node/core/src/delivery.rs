@@ -6,9 +6,11 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use pushrail_adapters::net::open_files;
 use pushrail_model::ids::NodeId;
 use pushrail_raft::replica::Replica;
 use pushrail_raft::runtime::OwnedRuntime;
+use pushrail_raft::status::DeliveryLimit;
 use pushrail_raft::supervisor::TaskSupervisor;
 use pushrail_scripts::ScriptRunner;
 use tokio::runtime::Builder;
@@ -27,6 +29,7 @@ use crate::delivery::launch::AttemptLauncher;
 use crate::delivery::link_cache::DestinationClientCache;
 use crate::delivery::message::{LoopMessage, ShutdownDeadlines};
 use crate::delivery::queue::{DeliveryQueue, QueueLimits};
+use crate::delivery::recent_limits::RecentLimits;
 use crate::telemetry::error_chain;
 
 mod attempt;
@@ -50,6 +53,7 @@ mod outgoing;
 mod owned_shards;
 mod pacing;
 mod queue;
+mod recent_limits;
 mod recorder;
 mod refilter;
 mod request_result;
@@ -123,9 +127,15 @@ impl DeliveryHandle {
             keyring: Arc::clone(&links.keyring),
             endpoints: links.endpoints.clone(),
             attempt_timeout: config.attempt_timeout,
+            limits: RecentLimits::default(),
+        };
+        let (in_flight, in_flight_limit) = match config.concurrency {
+            Some(concurrency) => (concurrency, DeliveryLimit::Concurrency),
+            None => (open_files::attempts_max(), DeliveryLimit::OpenFiles),
         };
         let bounds = QueueLimits {
-            in_flight: config.concurrency,
+            in_flight,
+            in_flight_limit,
             unrecorded: config.unrecorded_max,
         };
         let cancel = CancellationToken::new();

@@ -195,7 +195,8 @@ async fn start_components(config: Config, environment: NodeEnvironment) -> Resul
         drivers: Some(DriverProcessConfig {
             // `/proc/self/exe` refers to the running binary even after an upgrade has replaced the file.
             program: "/proc/self/exe".into(),
-            attempts_max: config.delivery.concurrency,
+            // The default limit on attempts does not raise the drivers' memory limit.
+            attempts_max: config.delivery.concurrency.unwrap_or(0),
         }),
     })?;
     let replica = Replica::start(

@@ -326,6 +326,7 @@ fn load_to_proto(load: &DeliveryLoad) -> proto::DeliveryLoad {
             .map(|(shard, rate)| (shard.number().into(), *rate))
             .collect(),
         lag: Span::from_duration(load.lag).0,
+        limits: load.limits.iter().copied().map(i32::from).collect(),
     }
 }
 
@@ -335,6 +336,11 @@ fn load_from_proto(load: &proto::DeliveryLoad) -> DeliveryLoad {
         deliveries_per_second: load.deliveries_per_second,
         busiest: load.busiest.iter().filter_map(shard_rate).collect(),
         lag: Span(load.lag).as_duration(),
+        limits: load
+            .limits
+            .iter()
+            .filter_map(|limit| (*limit).try_into().ok())
+            .collect(),
     }
 }
 

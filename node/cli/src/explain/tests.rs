@@ -287,7 +287,7 @@ fn due_attempt_is_marked_maybe_running() {
         "\
 dlv_1 → hooks  (webhook https://hooks.example/in)
   no attempt recorded yet
-  ⇒ first attempt, due since 14:03:01 +02:00, 10 s ago, by node 3 (shard 532, epoch 4); it may be in progress, as attempts are recorded only when they finish
+  ⇒ first attempt, due since 14:03:01 +02:00, 10 s ago, by node 3 (shard 532, epoch 4); it may be in progress, as attempts are recorded only when they finish, or wait for a limit of the node that `pushrail cluster status` names
 "
     );
 }

@@ -26,6 +26,7 @@ use pushrail_model::retry::Jitter;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 use pushrail_raft::replica::Replica;
+use pushrail_raft::status::DeliveryLimit;
 use pushrail_scripts::ScriptRunner;
 
 use crate::delivery::batch_reply::{PerDeliveryReplies, SentBatch, has_unknown_error_code};
@@ -37,6 +38,7 @@ use crate::delivery::message::DeliveryToRequeue;
 use crate::delivery::order;
 use crate::delivery::outbound::endpoints::EndpointTable;
 use crate::delivery::outgoing::{self, OutgoingContent, WithholdReason};
+use crate::delivery::recent_limits::{RecentLimits, WAIT_MIN};
 use crate::delivery::refilter;
 use crate::delivery::sizing::{BatchSizer, SizeForecast};
 use crate::delivery::unknown_code;
@@ -57,6 +59,7 @@ pub(crate) struct AttemptContext {
     pub(crate) scripts: ScriptRunner,
     pub(crate) keyring: Arc<Keyring>,
     pub(crate) endpoints: EndpointTable,
+    pub(crate) limits: RecentLimits,
 }
 
 /// The deliveries to send to a destination in one request, and the data that is needed to send them.
@@ -215,8 +218,10 @@ async fn prepare_contents<'a>(
     };
     let mut sizer = BatchSizer::new(forecast, memory, &job.due, bytes_max);
     if !sizer.reserve_first(&job.due[0]).await {
+        context.limits.record(DeliveryLimit::Memory);
         return (Vec::new(), 0);
     }
+    let started_at = Instant::now();
     let mut withheld = HashMap::new();
     if job.due.iter().any(refilter::needs_refilter) {
         let node = (&context.replica, &context.scripts, context.keyring.as_ref());
@@ -228,6 +233,11 @@ async fn prepare_contents<'a>(
     }
     let (scripts, keyring) = (&context.scripts, &context.keyring);
     let prepared = outgoing::prepare_batch(scripts, keyring, tenant, &job.due, withheld, &mut sizer).await;
+    if prepared.is_empty() {
+        context.limits.record(DeliveryLimit::Memory);
+    } else if started_at.elapsed() >= WAIT_MIN && !job.due[0].destination.spec.transform.is_empty() {
+        context.limits.record(DeliveryLimit::Scripts);
+    }
     (prepared, sizer.finish())
 }
 
@@ -264,6 +274,7 @@ async fn send_batch(
     let started_at = Instant::now();
     let reply = send_catching_panics(link.link.as_ref(), &batch, context.attempt_timeout + GRACE).await;
     if reply.fault == Some(SendFault::Interrupted) {
+        context.limits.record(DeliveryLimit::Connections);
         let mut returned = sent.iter().map(|(due, _)| requeue_unsent(due)).collect();
         return (
             order::select_attempts_to_record(&job.due, unsent, &mut returned),

@@ -15,11 +15,11 @@ use pushrail_model::delivery::NEVER;
 use pushrail_model::format::FORMAT_V3;
 use pushrail_model::hint::{Hint, QueueKey};
 use pushrail_model::ids::LogIndex;
-use pushrail_model::time::Timestamp;
+use pushrail_model::time::{Span, Timestamp};
 use pushrail_raft::hints::{HintEvent, HintStream};
 use pushrail_raft::replica::Replica;
 use pushrail_raft::state::view::StateView;
-use pushrail_raft::status::PendingWork;
+use pushrail_raft::status::{DeliveryLimit, PendingWork};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tracing::{debug, error};
 
@@ -35,6 +35,7 @@ use crate::delivery::message::{LoopMessage, ShutdownDeadlines};
 use crate::delivery::owned_shards::OwnedShards;
 use crate::delivery::pacing::PacingLimits;
 use crate::delivery::queue::{DeliveryQueue, QueueStep};
+use crate::delivery::recent_limits::WAIT_MIN;
 use crate::delivery::verdict;
 use crate::metrics::{ATTEMPTS_IN_FLIGHT, OLDEST_PENDING_AGE_SECONDS, PENDING, SHARDS_OWNED, UNRECORDED};
 
@@ -259,6 +260,12 @@ impl DeliveryLoop {
             match self.queue.next_step(now) {
                 None if self.owned.is_loading() => return Ok(RemainingWork::More),
                 None => {
+                    if let Some(limit) = self
+                        .queue
+                        .blocking_limit(now.minus(Span::from_duration(WAIT_MIN)))
+                    {
+                        self.launcher.context.limits.record(limit);
+                    }
                     return Ok(self
                         .queue
                         .next_step_time()
@@ -439,12 +446,16 @@ impl DeliveryLoop {
             self.state_time_now().since(due).as_duration()
         });
         let shards = self.owned.count();
-        let load = Some(self.load.report(elapsed, ThreadTimes::for_current_thread()));
+        let mut load = self.load.report(elapsed, ThreadTimes::for_current_thread());
+        if load.lag >= WAIT_MIN {
+            self.launcher.context.limits.record(DeliveryLimit::Cpu);
+        }
+        load.limits = self.launcher.context.limits.current();
         self.replica().report_pending_work(PendingWork {
             depth,
             oldest_due_age: age,
             shards: u32::try_from(shards).unwrap_or(u32::MAX),
-            load,
+            load: Some(load),
         });
         gauge!(PENDING).set(depth as f64);
         gauge!(OLDEST_PENDING_AGE_SECONDS).set(age.as_secs_f64());

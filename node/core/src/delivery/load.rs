@@ -104,6 +104,7 @@ impl LoadMeter {
             deliveries_per_second: round_rate(self.rates.values().sum()),
             busiest: busiest.into_iter().take(BUSIEST_SHARDS_MAX).collect(),
             lag: std::mem::take(&mut self.lag) / std::mem::take(&mut self.exchanges).max(EXCHANGES_MIN),
+            ..DeliveryLoad::default()
         }
     }
 }

@@ -13,6 +13,7 @@ use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::Timestamp;
+use pushrail_raft::status::DeliveryLimit;
 
 use crate::delivery::backlog::{Backlog, PartialBatch, READ_AHEAD_MIN, ScheduleRow};
 use crate::delivery::backlog_states::{BacklogState, BacklogStates};
@@ -20,7 +21,7 @@ use crate::delivery::budget::MemoryBudget;
 use crate::delivery::message::DeliveryToRequeue;
 use crate::delivery::pacing::{Pacer, PacingLimits};
 use crate::delivery::request_result::RequestResult;
-use crate::delivery::round_robin::InFlightSlots;
+use crate::delivery::round_robin::{InFlightSlots, tenant_key};
 use crate::delivery::unrecorded::{UnrecordedDeliveries, UnrecordedDelivery};
 
 /// The target for the total number of rows read ahead across all destinations. Above this target, each read requests as
@@ -54,6 +55,8 @@ pub(crate) enum QueueStep {
 pub(crate) struct QueueLimits {
     /// The number of concurrency slots on this node. A request uses one slot.
     pub(crate) in_flight: usize,
+    /// What determines `in_flight`.
+    pub(crate) in_flight_limit: DeliveryLimit,
     /// The maximum number of deliveries that have started but whose attempts are not yet recorded.
     pub(crate) unrecorded: usize,
 }
@@ -220,6 +223,23 @@ impl DeliveryQueue {
             |tenant| self.unrecorded.count_of_tenant(tenant) < capacity && memory.admits_tenant(tenant),
             |queue| memory.admits_destination(queue),
         )
+    }
+
+    /// Returns the limit that keeps the next ready destination from starting a delivery that was due by `due_by`.
+    pub(crate) fn blocking_limit(&self, due_by: Timestamp) -> Option<DeliveryLimit> {
+        let queue = self.states.ready().first()?;
+        if self.backlogs.get(&queue)?.first_due_time()? > due_by {
+            return None;
+        }
+        if !self.memory.usage().admits_destination(queue) {
+            Some(DeliveryLimit::Memory)
+        } else if !self.in_flight.admits_destination(queue, self.bounds.in_flight) {
+            Some(self.bounds.in_flight_limit)
+        } else {
+            let is_at_share =
+                self.unrecorded.count_of_tenant(tenant_key(queue)) >= self.unrecorded_capacity();
+            is_at_share.then_some(DeliveryLimit::Unrecorded)
+        }
     }
 
     /// The earliest time at which [`DeliveryQueue::next_step`] may return a step if nothing else happens.

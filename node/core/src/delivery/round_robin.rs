@@ -83,6 +83,11 @@ impl InFlightSlots {
             .map_or(0, |destination| destination.in_flight)
     }
 
+    /// Whether a destination uses fewer of the node's `slots` than its tenant has left.
+    pub(crate) fn admits_destination(&self, queue: QueueKey, slots: usize) -> bool {
+        self.used_by_destination(queue) + self.used_by_tenant(tenant_key(queue)) + self.total < slots
+    }
+
     fn used_by_tenant(&self, tenant: TenantKey) -> usize {
         self.tenants.get(&tenant).copied().unwrap_or(0)
     }
@@ -131,14 +136,20 @@ impl RoundRobin {
             .iter()
             .filter(|tenant| in_flight.used_by_tenant(**tenant) < free && admits_tenant(**tenant))
             .find_map(|tenant| {
-                let remaining = free - in_flight.used_by_tenant(*tenant);
                 let mut destinations = self.tenants.get(tenant)?.iter();
                 destinations
-                    .find(|queue| {
-                        in_flight.used_by_destination(**queue) < remaining && admits_destination(**queue)
-                    })
+                    .find(|queue| in_flight.admits_destination(**queue, slots) && admits_destination(**queue))
                     .copied()
             })
+    }
+
+    /// Returns the destination whose turn is next, whether or not it may start a request.
+    pub(crate) fn first(&self) -> Option<QueueKey> {
+        self.tenants
+            .get(self.order.iter().next()?)?
+            .iter()
+            .next()
+            .copied()
     }
 
     /// Whether no destination is ready.

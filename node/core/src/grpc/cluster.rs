@@ -296,6 +296,8 @@ fn member_to_proto(
         message.lag_entries = lag(report.applied.0);
         message.queue_depth = report.work.depth;
         message.deliveries_per_second = report.work.load.as_ref().map(|load| load.deliveries_per_second);
+        let limits = report.work.load.iter().flat_map(|load| &load.limits);
+        message.delivery_limits = limits.copied().map(i32::from).collect();
         message.format = report.format;
         message.drained = report.drained;
         message.locked_destinations = report.locked_destinations;

@@ -149,7 +149,7 @@ mod tests {
             DeliveryLoad {
                 deliveries_per_second: busiest.values().sum(),
                 busiest,
-                lag: Duration::ZERO,
+                ..DeliveryLoad::default()
             }
         };
         let mut rebalancer = LoadRebalancer::default();
@@ -205,7 +205,7 @@ mod tests {
             let busy = DeliveryLoad {
                 deliveries_per_second: 4000,
                 busiest: own.step_by(9).take(8).map(|(shard, _)| (*shard, 500)).collect(),
-                lag: Duration::ZERO,
+                ..DeliveryLoad::default()
             };
             let loads = [(nodes[0], busy), (nodes[1], DeliveryLoad::default())].into();
             let swaps = rebalancer.plan_swaps(&at, &loads, start + Duration::from_secs(*second));

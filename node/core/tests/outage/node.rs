@@ -43,7 +43,7 @@ impl TestNode {
         config.delivery.allowed_networks = vec!["127.0.0.0/8".parse().unwrap()];
         (config.delivery.connect_timeout, config.delivery.attempt_timeout) = (WAIT_TIMEOUT, WAIT_TIMEOUT);
         // Both ends of each connection are in this process, which may be limited to 1,024 open files.
-        config.delivery.concurrency = 64;
+        config.delivery.concurrency = Some(64);
         config.notices.tenant = Some(OPERATOR.parse().unwrap());
         let clock = Arc::new(ManualClock {
             started: Instant::now(),

@@ -1,6 +1,7 @@
 //! Tests that requests and responses survive a round trip through their protobuf messages.
 
 use super::*;
+use crate::status::DeliveryLimit;
 use crate::types::NodeAddresses;
 
 #[test]
@@ -19,6 +20,7 @@ fn cluster_status_round_trips() {
                 deliveries_per_second: 700,
                 busiest: [(ShardId::new(1023).unwrap(), 650)].into(),
                 lag: Duration::from_millis(300),
+                limits: [DeliveryLimit::Memory].into(),
             }),
         },
         leaving: true,

@@ -96,7 +96,7 @@ fn precedence_is_flags_env_file_defaults() {
 
     let config = load(&flags(Some(path), &["delivery.concurrency=12"]), environment).unwrap();
 
-    assert_eq!(config.delivery.concurrency, 12);
+    assert_eq!(config.delivery.concurrency, Some(12));
     assert_eq!(config.delivery.unrecorded_max, 21);
     assert_eq!(config.delivery.connect_timeout, Duration::from_secs(1));
     assert_eq!(config.delivery.attempt_timeout, Duration::from_secs(20));

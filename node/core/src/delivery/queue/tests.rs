@@ -41,6 +41,7 @@ impl QueueHarness {
     fn new(in_flight: usize, concurrency: usize) -> Self {
         let mut queue = DeliveryQueue::new(QueueLimits {
             in_flight,
+            in_flight_limit: DeliveryLimit::Concurrency,
             unrecorded: 10_000,
         });
         for shard in 0..4 {

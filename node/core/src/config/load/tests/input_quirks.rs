@@ -78,8 +78,8 @@ fn reads_file_with_bom_or_utf16() {
         load(&flags(Some(path.clone()), &[]), env(&[]))
     };
 
-    assert_eq!(read(with_bom.as_bytes()).unwrap().delivery.concurrency, 10);
-    assert_eq!(read(&utf16).unwrap().delivery.concurrency, 10);
+    assert_eq!(read(with_bom.as_bytes()).unwrap().delivery.concurrency, Some(10));
+    assert_eq!(read(&utf16).unwrap().delivery.concurrency, Some(10));
     let latin_1 = error_message(read(b"# gr\xfc\xdfe\n"));
     assert!(latin_1.contains("line 1 is not UTF-8"), "{latin_1}");
 }
