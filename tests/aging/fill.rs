@@ -19,7 +19,11 @@ use crate::{MIB, Options};
 
 const TENANTS: usize = 200;
 /// The most events that are published before their deliveries are awaited. The receiver keeps them in memory.
-const ROUND_EVENTS: usize = 30_000;
+const ROUND_EVENTS: usize = 170_000;
+/// The share of the fill's events that is delivered in batches. One request for each event would double its time.
+const BULK_PERCENT: usize = 95;
+/// The number of events for each measurement of throughput. All of them go to webhooks.
+const MEASURED_EVENTS: usize = 30_000;
 
 struct FilledNode {
     nodes: Nodes,
@@ -49,7 +53,7 @@ pub(crate) async fn run(options: &Options, events: u32, report: &mut Report) -> 
     // Order: measure after all fills, so that the machine is in the same condition for each node.
     let mut results = Vec::new();
     for node in &mut filled {
-        results.push(node.measure(ROUND_EVENTS.min(events / 10)).await);
+        results.push(node.measure(MEASURED_EVENTS.min(events / 10)).await);
         node.save_progress();
     }
     let (times, resources): (Vec<_>, Vec<_>) = results.into_iter().unzip();
@@ -80,6 +84,7 @@ impl FilledNode {
             fs::create_dir_all(&data).unwrap();
             nodes.form_cluster().await;
             let workload = Workload::create(&nodes.api(), TENANTS, options.retention).await;
+            workload.create_bulk_destinations(&nodes.api()).await;
             nodes.stop().await;
             (workload, 1.0)
         };
@@ -113,7 +118,9 @@ impl FilledNode {
             nodes.start(&[MEASURED]).await;
             while self.workload.published < target {
                 let count = ROUND_EVENTS.min(target - self.workload.published);
-                self.workload.publish_batches(&self.nodes.api(), count).await;
+                self.workload
+                    .publish_batches(&self.nodes.api(), count, BULK_PERCENT)
+                    .await;
                 self.save_progress();
             }
             let nodes = &mut self.nodes;
@@ -160,7 +167,7 @@ impl FilledNode {
         workload.publish(&nodes.api(), events).await;
         resources.push(("deliveries per second, single publishes", rate(started_at)));
         let started_at = Instant::now();
-        workload.publish_batches(&nodes.api(), events).await;
+        workload.publish_batches(&nodes.api(), events, 0).await;
         resources.push(("deliveries per second, batches", rate(started_at)));
         resources.push(("memory after the load (MiB)", nodes.memory_bytes() / MIB));
         nodes.stop().await;

@@ -9,6 +9,7 @@ use harness::api_client::{ApiClient, WebhookSpec, incompressible_bytes};
 use harness::audit::{WebhookEndpoint, wait_until_drained};
 use harness::receiver::WebhookReceiver;
 use pushrail_api::v1;
+use serde_json::json;
 use tonic::Status;
 
 use crate::TIMEOUT;
@@ -16,6 +17,8 @@ use crate::nodes::{DAY_SECONDS, retry};
 
 pub(crate) const DESTINATION: &str = "hook";
 pub(crate) const EVENT_TYPE: &str = "order.paid";
+/// The name of the destination that receives batches, and the type of its events.
+const BULK: &str = "bulk";
 const PAYLOAD_BYTES: usize = 1024;
 /// The incompressible part of a payload. It exceeds the 512 bytes from which the store uses blob files.
 const RANDOM_BYTES: usize = 560;
@@ -24,7 +27,7 @@ const RECIPIENT: &str = "age1ejvh2sgun7844d4lsxtm9htcqlwmpank5g2fvhv8adlvsg7xm9w
 /// The number of concurrent single publishes, and of concurrent batches.
 const CALLERS: usize = 32;
 const BATCH_CALLERS: usize = 4;
-const BATCH_EVENTS: usize = 100;
+const BATCH_EVENTS: usize = 400;
 
 pub(crate) struct Workload {
     pub(crate) endpoints: Vec<WebhookEndpoint>,
@@ -76,11 +79,35 @@ impl Workload {
             .await;
             retry("create a webhook", async || api.create_webhook(&webhook).await).await;
             retry("create a route", async || {
-                api.create_route(tenant, "**", DESTINATION).await
+                api.create_route(tenant, EVENT_TYPE, DESTINATION).await
             })
             .await;
         }
         workload
+    }
+
+    /// Gives each tenant a second destination, which receives batches of CloudEvents.
+    pub(crate) async fn create_bulk_destinations(&self, api: &ApiClient) {
+        let settings =
+            json!({"url": self.receiver.url("/bulk"), "mode": "batch", "batch": {"wait": "500ms"}});
+        for WebhookEndpoint { tenant, .. } in &self.endpoints {
+            let request = v1::CreateDestinationRequest {
+                tenant: tenant.clone(),
+                destination: BULK.to_owned(),
+                kind: "cloudevents".to_owned(),
+                settings: settings.to_string(),
+                request_id: format!("{tenant}-{BULK}"),
+                ..Default::default()
+            };
+            retry("create a destination", async || {
+                api.destinations().create(request.clone()).await
+            })
+            .await;
+            retry("create a route", async || {
+                api.create_route(tenant, BULK, BULK).await
+            })
+            .await;
+        }
     }
 
     /// Publishes single events, checks that they arrive, and returns their numbers by id.
@@ -113,11 +140,19 @@ impl Workload {
         events
     }
 
-    /// Publishes events in batches, and waits until their deliveries have finished.
-    pub(crate) async fn publish_batches(&mut self, api: &ApiClient, count: usize) {
+    /// Publishes events in batches, and waits until their deliveries have finished. `bulk_percent` of each tenant's
+    /// events go to its bulk destination.
+    pub(crate) async fn publish_batches(&mut self, api: &ApiClient, count: usize, bulk_percent: usize) {
+        let event = |this: &Self, number: usize| {
+            let mut event = this.event(number);
+            if number / this.endpoints.len() % 100 < bulk_percent {
+                BULK.clone_into(&mut event.event_type);
+            }
+            event
+        };
         let numbers: Vec<usize> = self.take_numbers(count).collect();
         let publish = async |batch: &[usize]| {
-            let events = batch.iter().map(|number| self.event(*number)).collect();
+            let events = batch.iter().map(|number| event(self, *number)).collect();
             let response = api
                 .publisher()
                 .publish_batch(v1::PublishBatchRequest { events })
@@ -134,7 +169,16 @@ impl Workload {
                 retry("publish a batch", async move || publish(batch).await)
             })
             .await;
-        wait_until_drained(api, &self.endpoints, TIMEOUT).await.unwrap();
+        let bulk = self
+            .endpoints
+            .iter()
+            .filter(|_| bulk_percent > 0)
+            .map(|endpoint| WebhookEndpoint {
+                destination: BULK.to_owned(),
+                ..endpoint.clone()
+            });
+        let all: Vec<_> = bulk.chain(self.endpoints.clone()).collect();
+        wait_until_drained(api, &all, TIMEOUT).await.unwrap();
         self.receiver.clear_requests();
     }
 
