@@ -164,11 +164,12 @@ impl TenantEngine {
     }
 
     fn compile_new(&mut self, kind: ScriptKind, source: &str) -> Result<CompiledScript, ScriptFailure> {
-        // A syntax error is ignored here, because `detect_script_form` describes it better.
-        if let Some(text) = read_only_expression(source)
-            && let Ok(function) = self.get_or_create_js_context(0)?.compile(kind, text)
-        {
-            return Ok(CompiledScript::Expression(function));
+        if let Some(text) = read_only_expression(source) {
+            let realm = self.get_or_create_js_context(0)?;
+            // A syntax error is ignored here, because `detect_script_form` describes it better.
+            if let Some(function) = with_cpu_limit(cpu_time_max(0), || Ok(realm.compile(kind, text).ok()))? {
+                return Ok(CompiledScript::Expression(function));
+            }
         }
         match with_cpu_limit(cpu_time_max(0), || detect_script_form(kind, source))? {
             ScriptForm::Program => Ok(CompiledScript::Program),

@@ -57,7 +57,7 @@ const SAFE_GLOBALS: &[&str] = &[
     "Object.values",
     "String",
 ];
-/// Deeper expressions are left to `syntax`, which parses them under a time limit.
+/// Deeper expressions count as not read-only.
 const DEPTH_MAX: usize = 32;
 
 /// What can follow the tokens so far. It decides what `/`, `[` and `{` mean.
