@@ -94,15 +94,15 @@ pub(crate) struct BenchOptions {
     tenants: u32,
     /// How long the webhooks of --production or --many-tenants take to respond, up to 10s
     #[arg(long, value_name = "DURATION", default_value = "100ms", value_parser = parse_receiver_delay)]
-    #[arg(requires = "tenant_workload")]
+    #[arg(requires = "tenant_workload", conflicts_with_all = ["destinations", "listen"])]
     receiver_delay: Duration,
     /// Number of webhooks that receive each event, for --production
     #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = range_parser(1, 100))]
-    #[arg(requires = "production", conflicts_with = "many_tenants")]
+    #[arg(requires = "production", conflicts_with_all = ["many_tenants", "destinations", "listen"])]
     fan_out: u32,
     /// Percentage of the tenants whose webhooks never respond, for --production
     #[arg(long, value_name = "PERCENT", default_value = "0", value_parser = range_parser(0, 99))]
-    #[arg(requires = "production", conflicts_with = "many_tenants")]
+    #[arg(requires = "production", conflicts_with_all = ["many_tenants", "destinations", "listen"])]
     hanging: u32,
     /// Use TLS for publishing and for the webhooks. Requires --nodes
     #[arg(long, requires = "nodes", conflicts_with = "listen")]
@@ -113,7 +113,7 @@ pub(crate) struct BenchOptions {
     /// Number of webhooks to create for the benchmark's tenant. Each event goes to one of them
     #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = range_parser(1, 200))]
     destinations: u32,
-    /// Number of pending deliveries at the start of the `drain` mode
+    /// Number of pending events at the start of the `drain` mode
     #[arg(long, value_name = "NUMBER", default_value = "60000", value_parser = range_parser(1, 10_000_000))]
     backlog: u32,
     /// Events per second for `latency`

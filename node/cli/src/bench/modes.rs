@@ -93,6 +93,7 @@ impl BenchRun<'_> {
             cpu_ms_per_event: cpu.map(|cpu| per_event(cpu.nodes + cpu.benchmark)),
             node_cpu_ms_per_event: cpu.map(|cpu| per_event(cpu.nodes)),
             node_memory_bytes: self.nodes.and_then(LocalCluster::peak_memory_bytes),
+            child_memory_bytes: self.nodes.and_then(LocalCluster::peak_child_memory_bytes),
             tls_handshakes: self.receiver.take_tls_handshake_counts(),
         };
         if self.nodes.is_none() {

@@ -187,11 +187,7 @@ impl LocalCluster {
     pub(super) fn cpu_time(&self) -> Option<CpuTime> {
         let nodes: Vec<u32> = self.processes.iter().map(Child::id).collect();
         let mut time = CpuTime::default();
-        for (pid, parent, used) in fs::read_dir("/proc")
-            .ok()?
-            .flatten()
-            .filter_map(|entry| read_process_stat(&entry.path()))
-        {
+        for (pid, parent, used) in list_processes()? {
             if nodes.contains(&pid) || nodes.contains(&parent) {
                 time.nodes += used;
             } else if pid == std::process::id() {
@@ -203,18 +199,20 @@ impl LocalCluster {
 
     /// Returns the peak resident memory of the node that used the most.
     pub(super) fn peak_memory_bytes(&self) -> Option<u64> {
-        let peak = |process: &Child| {
-            let status = fs::read_to_string(format!("/proc/{}/status", process.id())).ok()?;
-            let kib: u64 = status
-                .split_once("VmHWM:")?
-                .1
-                .split_whitespace()
-                .next()?
-                .parse()
-                .ok()?;
-            Some(kib * 1024)
+        self.processes
+            .iter()
+            .filter_map(|node| read_peak_memory(node.id()))
+            .max()
+    }
+
+    /// Like [`Self::peak_memory_bytes`], but for each node's script and driver processes together.
+    pub(super) fn peak_child_memory_bytes(&self) -> Option<u64> {
+        let all: Vec<_> = list_processes()?.collect();
+        let sum = |node: &Child| {
+            let children = all.iter().filter(|(_, parent, _)| *parent == node.id());
+            children.filter_map(|(pid, ..)| read_peak_memory(*pid)).sum()
         };
-        self.processes.iter().filter_map(peak).max()
+        self.processes.iter().map(sum).max()
     }
 }
 
@@ -274,6 +272,18 @@ fn write_private_file(path: &Path, content: &str) -> std::io::Result<PathBuf> {
         .open(path)?;
     file.write_all(content.as_bytes())?;
     std::path::absolute(path)
+}
+
+fn read_peak_memory(pid: u32) -> Option<u64> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    let kib = status.split_once("VmHWM:")?.1.split_whitespace().next()?;
+    Some(kib.parse::<u64>().ok()? * 1024)
+}
+
+/// Returns the id, parent and CPU time of every process.
+fn list_processes() -> Option<impl Iterator<Item = (u32, u32, Duration)>> {
+    let entries = fs::read_dir("/proc").ok()?.flatten();
+    Some(entries.filter_map(|entry| read_process_stat(&entry.path())))
 }
 
 /// Reads a process's id, parent and CPU time from its directory in `/proc`.

@@ -21,7 +21,7 @@ const HEADERS: &[&str] = &[
 const LEGEND: &str = "\
 P50, P99  time from the call to its response; for latency, to the event's arrival at the receiver
 CPU       time per event, for the nodes, the callers and the receiver together (with --nodes)
-MEMORY    highest peak of any node (with --nodes)";
+MEMORY    highest peak of any node, without its script processes (with --nodes)";
 
 /// The results of one run.
 #[derive(Serialize)]
@@ -47,6 +47,7 @@ pub(super) struct ModeResult {
     pub(super) cpu_ms_per_event: Option<f64>,
     pub(super) node_cpu_ms_per_event: Option<f64>,
     pub(super) node_memory_bytes: Option<u64>,
+    pub(super) child_memory_bytes: Option<u64>,
     pub(super) tls_handshakes: Option<HandshakeCounts>,
 }
 
