@@ -212,7 +212,7 @@ pub enum DeliveryLimit {
     Unrecorded = 4,
     /// The time of the script processes.
     Scripts = 5,
-    /// The DNS lookups and the connections to databases and brokers.
+    /// The DNS lookups, the connections to databases and brokers, or the driver processes.
     Connections = 6,
     /// The machine's CPU.
     Cpu = 7,

@@ -223,7 +223,9 @@ fn describe_delivery_limit(limit: DeliveryLimit) -> Option<&'static str> {
         DeliveryLimit::Memory => "memory, which the requests in flight are using",
         DeliveryLimit::Unrecorded => "earlier attempts to finish and be recorded (delivery.unrecorded_max)",
         DeliveryLimit::Scripts => "the processes that run transforms",
-        DeliveryLimit::Connections => "DNS lookups or connections; the node's log has details",
+        DeliveryLimit::Connections => {
+            "DNS lookups, connections or a driver process; the node's log has details"
+        }
         DeliveryLimit::Cpu => "CPU time",
     })
 }

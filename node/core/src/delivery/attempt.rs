@@ -40,7 +40,7 @@ use crate::delivery::outbound::endpoints::EndpointTable;
 use crate::delivery::outgoing::{self, OutgoingContent, WithholdReason};
 use crate::delivery::recent_limits::{RecentLimits, WAIT_MIN};
 use crate::delivery::refilter;
-use crate::delivery::sizing::{BatchSizer, SizeForecast};
+use crate::delivery::sizing::{self, BatchSizer, SizeForecast};
 use crate::delivery::unknown_code;
 use crate::delivery::verdict::{self, VerdictInput};
 use crate::keyring::Keyring;
@@ -222,6 +222,7 @@ async fn prepare_contents<'a>(
         return (Vec::new(), 0);
     }
     let started_at = Instant::now();
+    let transform = (sizing::transform_bytes(&job.due[0]) > 0).then(|| context.limits.count_transform());
     let mut withheld = HashMap::new();
     if job.due.iter().any(refilter::needs_refilter) {
         let node = (&context.replica, &context.scripts, context.keyring.as_ref());
@@ -235,7 +236,7 @@ async fn prepare_contents<'a>(
     let prepared = outgoing::prepare_batch(scripts, keyring, tenant, &job.due, withheld, &mut sizer).await;
     if prepared.is_empty() {
         context.limits.record(DeliveryLimit::Memory);
-    } else if started_at.elapsed() >= WAIT_MIN && !job.due[0].destination.spec.transform.is_empty() {
+    } else if started_at.elapsed() >= WAIT_MIN && transform.is_some() {
         context.limits.record(DeliveryLimit::Scripts);
     }
     (prepared, sizer.finish())

@@ -63,7 +63,8 @@ impl BatchCollector<'_> {
         first: DueDelivery,
     ) -> Result<Option<DueBatch>, StoreError> {
         let loaded_bytes = sizing::REQUEST_BYTES + sizing::loaded_bytes(&first);
-        let expected_bytes = loaded_bytes + self.forecast.sending_bytes(&first);
+        let expected_bytes =
+            loaded_bytes + self.forecast.sending_bytes(&first) + sizing::transform_bytes(&first);
         // An event that does not fit starts alone, and its attempt waits for the rest of its memory.
         let fits = expected_bytes <= self.memory_bytes_max;
         let mut batch = DueBatch {

@@ -20,6 +20,8 @@ use crate::delivery::round_robin::{TenantKey, tenant_key};
 const BUDGET_BYTES: usize = 320 * 1024 * 1024;
 /// One batch takes at most the free bytes divided by this number, so large requests leave room for small ones.
 const REQUEST_DIVISOR: usize = 4;
+/// No request starts while less than this is free, so that those that have started can get room for a transform.
+const FREE_BYTES_MIN: usize = 2 * 1024 * 1024;
 /// How long a request waits for memory before it is requeued. Handovers and shutdowns wait for it meanwhile.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 /// How often a waiting request checks for free memory.
@@ -81,6 +83,11 @@ impl MemoryBudget {
 impl MemoryUsage {
     pub(crate) fn free_bytes(&self) -> usize {
         BUDGET_BYTES.saturating_sub(self.total)
+    }
+
+    /// Whether no tenant may start a request.
+    pub(crate) fn is_full(&self) -> bool {
+        self.free_bytes() < FREE_BYTES_MIN
     }
 
     /// Returns the most that a new request may reserve.

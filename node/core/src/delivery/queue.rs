@@ -214,7 +214,7 @@ impl DeliveryQueue {
     fn next_admitted_destination(&self) -> Option<QueueKey> {
         let memory = self.memory.usage();
         let capacity = self.unrecorded_capacity();
-        if self.in_flight.total() >= self.bounds.in_flight || capacity == 0 || memory.free_bytes() == 0 {
+        if self.in_flight.total() >= self.bounds.in_flight || capacity == 0 || memory.is_full() {
             return None;
         }
         self.states.ready().next_eligible(
@@ -231,7 +231,8 @@ impl DeliveryQueue {
         if self.backlogs.get(&queue)?.first_due_time()? > due_by {
             return None;
         }
-        if !self.memory.usage().admits_destination(queue) {
+        let memory = self.memory.usage();
+        if memory.is_full() || !memory.admits_destination(queue) {
             Some(DeliveryLimit::Memory)
         } else if !self.in_flight.admits_destination(queue, self.bounds.in_flight) {
             Some(self.bounds.in_flight_limit)

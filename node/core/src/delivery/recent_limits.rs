@@ -1,7 +1,7 @@
 //! Remembers which of the node's limits held deliveries back in the last few seconds, for the cluster's status.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use pushrail_raft::status::DeliveryLimit;
@@ -10,15 +10,33 @@ use pushrail_raft::status::DeliveryLimit;
 pub(crate) const WAIT_MIN: Duration = Duration::from_secs(1);
 /// How long a limit is reported after it last applied.
 const REPORTED_FOR: Duration = Duration::from_secs(5);
+/// Each request that waits for a transform holds a megabyte. If this many do, they are why memory is short.
+const TRANSFORMS_QUEUED: usize = 64;
 
-/// When each limit last held a delivery back.
+/// The limits that applied recently.
 #[derive(Debug, Default)]
-pub(crate) struct RecentLimits(Mutex<BTreeMap<DeliveryLimit, Instant>>);
+pub(crate) struct RecentLimits {
+    applied_at: Mutex<BTreeMap<DeliveryLimit, Instant>>,
+    /// Each request that waits for a transform holds a clone.
+    transforms: Arc<()>,
+}
 
 impl RecentLimits {
     /// Notes that a delivery is waiting for this limit.
     pub(crate) fn record(&self, limit: DeliveryLimit) {
+        let is_caused_by_scripts =
+            limit == DeliveryLimit::Memory && Arc::strong_count(&self.transforms) > TRANSFORMS_QUEUED;
+        let limit = if is_caused_by_scripts {
+            DeliveryLimit::Scripts
+        } else {
+            limit
+        };
         self.lock().insert(limit, Instant::now());
+    }
+
+    /// Counts a request as waiting for a transform, until the result is dropped.
+    pub(crate) fn count_transform(&self) -> Arc<()> {
+        Arc::clone(&self.transforms)
     }
 
     /// Returns the limits that applied recently.
@@ -29,6 +47,6 @@ impl RecentLimits {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<DeliveryLimit, Instant>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.applied_at.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -61,6 +61,12 @@ impl SizeForecast {
     }
 }
 
+/// Returns the memory that a delivery needs for the result of a transform, until its size is known.
+pub(super) fn transform_bytes(due: &DueDelivery) -> usize {
+    let is_transformed_now = due.transformed.is_none() && !due.destination.spec.transform.is_empty();
+    usize::from(is_transformed_now) * PAYLOAD_BYTES_HARD_MAX
+}
+
 /// Adds up the real sizes of a batch's events, in order, and reserves their memory.
 pub(super) struct BatchSizer<'a> {
     forecast: &'a SizeForecast,

@@ -274,6 +274,15 @@ mod tests {
                 Some(secs(1)),
                 dead_letter(DeathReason::AttemptsExhausted),
             ),
+            // The minimum delay is shortened to fit the window, so that slowing down alone makes no dead letter.
+            (
+                transient_failure(true),
+                &standard,
+                1,
+                secs(86_370),
+                None,
+                retry(secs(20), &standard),
+            ),
             // An explicit list of delays is followed exactly.
             (
                 transient_failure(false),
