@@ -1108,6 +1108,28 @@ type Delivery struct {
 	State DeliveryState `json:"state"`
 }
 
+// A limit of a node that makes due deliveries wait.
+//
+// - `concurrency`: The attempts in flight that the setting `delivery.concurrency` allows.
+// - `open_files`: The attempts in flight that the process's limit on open files allows.
+// - `memory`: The memory for the payloads, transform results and requests of attempts.
+// - `unrecorded`: The setting `delivery.unrecorded_max`.
+// - `scripts`: The time of the processes that run transforms.
+// - `connections`: The node's DNS lookups, its connections to databases and brokers, or its driver processes.
+// - `cpu`: The machine's CPU.
+type DeliveryLimit string
+
+// The values of DeliveryLimit.
+const (
+	DeliveryLimitConcurrency DeliveryLimit = "concurrency"
+	DeliveryLimitOpenFiles   DeliveryLimit = "open_files"
+	DeliveryLimitMemory      DeliveryLimit = "memory"
+	DeliveryLimitUnrecorded  DeliveryLimit = "unrecorded"
+	DeliveryLimitScripts     DeliveryLimit = "scripts"
+	DeliveryLimitConnections DeliveryLimit = "connections"
+	DeliveryLimitCpu         DeliveryLimit = "cpu"
+)
+
 // The result of replaying or retrying one delivery.
 type DeliveryResult struct {
 	// The delivery's ID (`dlv_…`).
@@ -2794,6 +2816,9 @@ type Member struct {
 	// The member's successful deliveries per second, averaged over the last few seconds. Unset if the member has
 	// not reported to the leader, or if the member or the leader runs a version that does not report this rate.
 	DeliveriesPerSecond *int64 `json:"deliveries_per_second"`
+	// The member's limits that held deliveries back in the last few seconds, for all tenants or only for those
+	// that have used their share. Empty if the member or the leader runs a version older than 0.3.0.
+	DeliveryLimits []DeliveryLimit `json:"delivery_limits"`
 	// The free space on the disk of the member's data directory, as of its last report. Unset if unknown.
 	DiskFreeBytes *int64 `json:"disk_free_bytes"`
 	// The member's `disk.reserve` setting in bytes. Unset if unknown.

@@ -607,6 +607,20 @@ class DeleteTenantResponse(TypedDict):
     """
 
 
+DeliveryLimit: TypeAlias = Literal["concurrency", "open_files", "memory", "unrecorded", "scripts", "connections", "cpu"]
+"""
+A limit of a node that makes due deliveries wait.
+
+- `concurrency`: The attempts in flight that the setting `delivery.concurrency` allows.
+- `open_files`: The attempts in flight that the process's limit on open files allows.
+- `memory`: The memory for the payloads, transform results and requests of attempts.
+- `unrecorded`: The setting `delivery.unrecorded_max`.
+- `scripts`: The time of the processes that run transforms.
+- `connections`: The node's DNS lookups, its connections to databases and brokers, or its driver processes.
+- `cpu`: The machine's CPU.
+"""
+
+
 DeliveryResultOutcome: TypeAlias = Literal[
     "started",
     "underway",
@@ -7593,6 +7607,10 @@ class Member(TypedDict):
     deliveries_per_second: int | None
     """
     The member's successful deliveries per second, averaged over the last few seconds. Unset if the member has not reported to the leader, or if the member or the leader runs a version that does not report this rate.
+    """
+    delivery_limits: list[DeliveryLimit]
+    """
+    The member's limits that held deliveries back in the last few seconds, for all tenants or only for those that have used their share. Empty if the member or the leader runs a version older than 0.3.0.
     """
     disk_free_bytes: int | None
     """

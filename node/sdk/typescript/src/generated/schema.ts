@@ -2541,6 +2541,19 @@ export interface components {
             /** @description The delivery's state. */
             state: components["schemas"]["DeliveryState"] | null;
         };
+        /**
+         * @description A limit of a node that makes due deliveries wait.
+         *
+         *     - `concurrency`: The attempts in flight that the setting `delivery.concurrency` allows.
+         *     - `open_files`: The attempts in flight that the process's limit on open files allows.
+         *     - `memory`: The memory for the payloads, transform results and requests of attempts.
+         *     - `unrecorded`: The setting `delivery.unrecorded_max`.
+         *     - `scripts`: The time of the processes that run transforms.
+         *     - `connections`: The node's DNS lookups, its connections to databases and brokers, or its driver processes.
+         *     - `cpu`: The machine's CPU.
+         * @enum {string}
+         */
+        DeliveryLimit: "concurrency" | "open_files" | "memory" | "unrecorded" | "scripts" | "connections" | "cpu";
         /** @description The result of replaying or retrying one delivery. */
         DeliveryResult: {
             /** @description The delivery's ID (`dlv_…`). */
@@ -3583,6 +3596,8 @@ export interface components {
             copying: components["schemas"]["Copying"] | null;
             /** @description The member's successful deliveries per second, averaged over the last few seconds. Unset if the member has not reported to the leader, or if the member or the leader runs a version that does not report this rate. */
             deliveries_per_second: number | null;
+            /** @description The member's limits that held deliveries back in the last few seconds, for all tenants or only for those that have used their share. Empty if the member or the leader runs a version older than 0.3.0. */
+            delivery_limits: components["schemas"]["DeliveryLimit"][];
             /** @description The free space on the disk of the member's data directory, as of its last report. Unset if unknown. */
             disk_free_bytes: number | null;
             /** @description The member's `disk.reserve` setting in bytes. Unset if unknown. */
