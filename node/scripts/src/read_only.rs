@@ -112,7 +112,7 @@ fn skip_token<'a>(text: &'a str, expected: Expected, open: &mut Vec<u8>) -> Opti
         (b'.', _) => text
             .strip_prefix("...")
             .map_or((rest, Member), |rest| (rest, Operand)),
-        (b'=', _) if rest.starts_with('>') => (&rest[1..], Body),
+        (b'=', _) if rest.starts_with('>') => (rest.get(1..)?, Body),
         (b'/', _) if rest.starts_with(['/', '*']) => return None,
         (b'/', Operand | Body) => (skip_regular_expression(rest)?, Operator),
         (b'/', Key | Member) => return None,
@@ -162,7 +162,7 @@ fn skip_literal_key(text: &str) -> Option<&str> {
     if !matches!(first, b'"' | b'\'') {
         return first.is_ascii_digit().then(|| split_word(text).1);
     }
-    let (name, rest) = text[1..].split_once(char::from(first))?;
+    let (name, rest) = text.get(1..)?.split_once(char::from(first))?;
     (!name.contains('\\') && !UNSAFE_PROPERTIES.contains(&name)).then_some(rest)
 }
 
@@ -196,7 +196,7 @@ fn skip_until<'a>(text: &'a str, ends: &[u8]) -> Option<(u8, &'a str)> {
     loop {
         match bytes.next()? {
             (_, b'\\') => drop(bytes.next()),
-            (index, byte) if ends.contains(&byte) => return Some((byte, &text[index + 1..])),
+            (index, byte) if ends.contains(&byte) => return Some((byte, text.get(index + 1..)?)),
             _ => {}
         }
     }
