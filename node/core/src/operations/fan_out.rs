@@ -15,8 +15,9 @@ use crate::operations::error::ApiError;
 
 /// Events with at most this many destinations are not limited, because a full batch of them fits in one command.
 pub(super) const NARROW_DESTINATIONS_MAX: usize = limits::COMMAND_DELIVERIES_MAX / limits::COMMAND_EVENTS_MAX;
-/// The maximum number of deliveries in flight. It fills the two batches that a node normally sends at a time.
-pub(super) const DELIVERIES_MAX: usize = 2 * limits::ENTRY_WEIGHT_TARGET;
+/// The maximum number of deliveries in flight. Other tenants' events wait until these are applied, so they fill only
+/// one entry.
+pub(super) const DELIVERIES_MAX: usize = limits::ENTRY_WEIGHT_TARGET;
 
 /// The deliveries that this node is proposing for events with many destinations.
 pub(crate) struct FanOutLimiter {
