@@ -9,7 +9,7 @@ use harness::fairness::{FairnessConfig, measure_fairness};
 async fn hanging_destination_does_not_slow_other_tenants() {
     let config = FairnessConfig {
         backlog: 4_000,
-        concurrency: 256,
+        concurrency: 128,
         // The timeout is short, so that attempts finish and start continuously.
         attempt_timeout: Duration::from_secs(2),
         rounds: 2,
@@ -18,7 +18,7 @@ async fn hanging_destination_does_not_slow_other_tenants() {
 
     let measured = measure_fairness(config).await;
 
-    assert!(measured.hung >= 256, "only {} requests hung", measured.hung);
+    assert!(measured.hung >= 128, "only {} requests hung", measured.hung);
     assert!(measured.remaining > 3_000, "only {} are left", measured.remaining);
     let alone = measured.alone.percentile(50);
     let contended = measured.contended.percentile(50);

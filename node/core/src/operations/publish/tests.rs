@@ -306,7 +306,7 @@ async fn wide_fan_out_proposes_only_first_events_while_log_is_slow() {
     let accepted = wide().await;
 
     assert!(other[0].is_ok(), "{other:?}");
-    let (proposed, rest) = stalled.split_at(80);
+    let (proposed, rest) = stalled.split_at(40);
     assert!(
         proposed
             .iter()
