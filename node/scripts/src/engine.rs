@@ -28,6 +28,8 @@ use super::watchdog::with_cpu_limit;
 
 /// The memory that an engine uses besides its JavaScript runtime and its sources.
 const ENGINE_BYTES: usize = 2048;
+/// The memory that a runtime uses besides what QuickJS reports, mostly in partly filled pages. It was measured.
+const RUNTIME_OVERHEAD_BYTES: usize = 80 * 1024;
 
 type PersistentFunction = Persistent<Function<'static>>;
 
@@ -149,7 +151,11 @@ impl TenantEngine {
 
     /// Returns the memory that the engine used when its last batch finished.
     pub(crate) fn memory_bytes(&self) -> usize {
-        ENGINE_BYTES + self.source_bytes + self.runtime_bytes.unwrap_or(0)
+        ENGINE_BYTES
+            + self.source_bytes
+            + self
+                .runtime_bytes
+                .map_or(0, |bytes| bytes + RUNTIME_OVERHEAD_BYTES)
     }
 
     fn compile(&mut self, kind: ScriptKind, source: &str) -> Result<CompiledScript, ScriptFailure> {

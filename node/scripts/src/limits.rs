@@ -26,8 +26,9 @@ pub(crate) const IDLE_BYTES_MAX: usize = 2 * MIB;
 /// A runtime is dropped when its cached scripts exceed this total size. Otherwise old versions of scripts, which never
 /// run again, would accumulate.
 pub(crate) const CACHED_SOURCE_BYTES_MAX: usize = 256 * KIB;
-/// The memory limit that the kernel enforces on a child process, in case the JavaScript engine's own limit fails.
-pub(crate) const PROCESS_BYTES_MAX: u64 = 2 << 30;
+/// The memory limit that the kernel enforces on a child process, in case the JavaScript engine's own limit fails. It
+/// includes 1 GiB of address space that the allocator reserves and hardly uses, and `PROCESS_CACHE_BYTES_MAX`.
+pub(crate) const PROCESS_BYTES_MAX: u64 = 3 << 30;
 
 /// The maximum number of script runs in one batch. At this batch size, the cost of the round trip to the child process
 /// is negligible.

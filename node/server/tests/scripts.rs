@@ -512,11 +512,11 @@ fn fuzz_result_is_the_same_in_new_and_frozen_runtimes() {
 
 #[tokio::test]
 async fn processes_scale_with_cores_and_share_the_memory() {
-    let scripts = ScriptRunner::with_program(PROGRAM, 8, 24 * MIB);
+    let scripts = ScriptRunner::with_program(PROGRAM, 8, 96 * MIB);
 
-    // Without a limit, the frozen runtimes of these tenants would take over 100 MiB.
-    for number in 0..400 {
-        let filter = format!("data.items.sort()[0] === {number}");
+    // Filters get 64 MiB. Without a limit, the runtimes of these tenants would take twice as much.
+    for number in 0..750 {
+        let filter = format!("data.items[1] === {number}");
         let events = vec![(event(ORDER), vec![filter.into()])];
         let results = scripts.run_filters(&format!("tenant-{number}"), events).await;
         assert_eq!(results, [[Ok(number == 1)]]);
@@ -525,7 +525,7 @@ async fn processes_scale_with_cores_and_share_the_memory() {
     let children = fs::read_to_string("/proc/thread-self/children").expect("the kernel lists children");
     let kib: Vec<usize> = children.split_whitespace().filter_map(anonymous_kib).collect();
     assert_eq!(kib.len(), 4);
-    assert!(kib.iter().sum::<usize>() * 1024 < 64 * MIB, "{kib:?}");
+    assert!(kib.iter().sum::<usize>() * 1024 < 92 * MIB, "{kib:?}");
 }
 
 fn anonymous_kib(pid: &str) -> Option<usize> {
