@@ -36,6 +36,9 @@ const ENTRIES_IN_FLIGHT: u32 = 8;
 const FILL_WAIT: Duration = Duration::from_millis(5);
 /// How long the leader delays non-urgent batches, in the hope that they can share an entry with an urgent batch.
 const PIGGYBACK_WAIT: Duration = Duration::from_millis(50);
+/// The minimum interval after an entry with several batches, unless it is full. Under load, this lets more events share
+/// an entry.
+const BUSY_INTERVAL: Duration = Duration::from_millis(2);
 /// The minimum interval between entries that are not full, while a long log is kept for a member. Every entry in the
 /// log uses memory, and at this interval six hours are about a million entries.
 const PACED_INTERVAL: Duration = Duration::from_millis(20);
@@ -203,9 +206,12 @@ impl EntryProposer {
             let is_full = !waiting
                 .fold(BatchCost::default(), BatchCost::plus)
                 .fits_in_entry();
+            let is_busy = incoming.len() > 1;
             self.propose_entry(incoming, permit).await;
             if !is_full && self.paced.load(Ordering::Relaxed) {
                 sleep(PACED_INTERVAL).await;
+            } else if !is_full && is_busy {
+                sleep(BUSY_INTERVAL).await;
             }
         }
     }
