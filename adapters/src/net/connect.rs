@@ -6,6 +6,7 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
+use std::sync::LazyLock;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -16,9 +17,11 @@ use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::TokioIo;
 use rustix::net::sockopt;
 use tokio::net::TcpStream;
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::net::lookups::ResolveError;
+use crate::net::open_files;
 use crate::net::proxy::{EgressProxy, TunnelError};
 use crate::net::reachability::{ConnectionObserver, Reachability};
 use crate::net::resolver::GuardedResolver;
@@ -32,11 +35,16 @@ const ADDRESSES_MAX: usize = 8;
 const LOOKUP_WAIT_DIVISOR: u32 = 20;
 /// How long an address has to accept a connection before the next one is tried as well.
 const HEAD_START: Duration = Duration::from_millis(250);
+/// If no extra socket becomes available for this long, the next address is tried instead of the pending ones.
+const EXTRA_SOCKET_WAIT: Duration = Duration::from_millis(750);
 /// How long a TLS handshake may stall before the next address is tried as well. It needs more round trips than TCP.
 const HANDSHAKE_HEAD_START: Duration = Duration::from_secs(1);
 /// How long a connection is idle before TCP probes it, and how long TCP then waits for a response.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(30);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The limit on attempts allows for one socket each. Trying another address at the same time needs one of these permits.
+static EXTRA_SOCKETS: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(open_files::extra_sockets_max()));
 
 /// A connection could not be opened.
 #[derive(Debug, thiserror::Error)]
@@ -106,17 +114,25 @@ impl TcpConnector {
         let (tcp, remote) = first?;
         let mut handshakes = FuturesUnordered::new();
         handshakes.push(handshake(tcp, remote));
+        let mut permits = Vec::new();
         loop {
             let has_more = !left.is_empty();
             let next = async {
                 sleep(HANDSHAKE_HEAD_START.min(self.limit / 4)).await;
-                self.connect_to_any_address(&mut left, silent, deadline).await
+                let permit = EXTRA_SOCKETS.acquire().await;
+                (
+                    self.connect_to_any_address(&mut left, silent, deadline).await,
+                    permit,
+                )
             };
             tokio::select! {
                 Some(done) = handshakes.next() => if done.is_ok() || handshakes.is_empty() {
                     return Ok(done);
                 },
-                Ok((tcp, remote)) = next, if has_more => handshakes.push(handshake(tcp, remote)),
+                (Ok((tcp, remote)), permit) = next, if has_more => {
+                    permits.push(permit);
+                    handshakes.push(handshake(tcp, remote));
+                }
             }
         }
     }
@@ -163,7 +179,7 @@ impl TcpConnector {
         deadline: Instant,
     ) -> Result<(ResponseTrackingStream, String), ConnectError> {
         let ((stream, address), through) = match &self.proxy {
-            None => (race_connections(addresses).await?, String::new()),
+            None => (race_connections(addresses, &EXTRA_SOCKETS).await?, String::new()),
             Some(proxy) => {
                 let proxies = self.resolve_proxy(proxy, deadline).await?;
                 let tunnel = tunnel_to_first_reachable(proxy, &proxies, addresses, deadline).await?;
@@ -228,10 +244,14 @@ fn enable_keepalive(stream: &TcpStream) -> rustix::io::Result<()> {
 }
 
 /// Tries the addresses in order, and returns the first connection that succeeds. If an address has not responded within
-/// `HEAD_START`, the next address is tried concurrently.
-async fn race_connections(addresses: &[SocketAddr]) -> Result<(TcpStream, SocketAddr), ConnectError> {
+/// `HEAD_START`, the next address is tried concurrently, with a permit from `extra_sockets`.
+async fn race_connections(
+    addresses: &[SocketAddr],
+    extra_sockets: &Semaphore,
+) -> Result<(TcpStream, SocketAddr), ConnectError> {
     let mut waiting = addresses.iter().copied();
     let mut in_flight = FuturesUnordered::new();
+    let mut permits = Vec::new();
     let mut failed = None;
     loop {
         match waiting.next() {
@@ -241,12 +261,19 @@ async fn race_connections(addresses: &[SocketAddr]) -> Result<(TcpStream, Socket
             }
             None => {}
         }
+        let next_turn = async {
+            sleep(HEAD_START).await;
+            timeout(EXTRA_SOCKET_WAIT, extra_sockets.acquire()).await
+        };
         tokio::select! {
             Some(connected) = in_flight.next() => match connected {
                 Ok(stream) => return Ok(stream),
                 Err(error) => failed = Some(error),
             },
-            () = sleep(HEAD_START), if waiting.len() > 0 => {}
+            permit = next_turn, if waiting.len() > 0 => match permit {
+                Ok(permit) => permits.push(permit),
+                Err(_) => in_flight.clear(),
+            },
         }
     }
 }
@@ -296,7 +323,7 @@ async fn open_tunnel(
     proxies: &[SocketAddr],
     to: SocketAddr,
 ) -> Result<TcpStream, ConnectError> {
-    let (mut stream, _) = race_connections(proxies)
+    let (mut stream, _) = race_connections(proxies, &EXTRA_SOCKETS)
         .await
         .map_err(|error| proxy_unreachable_error(proxy, error))?;
     proxy.open_tunnel(&mut stream, to).await?;
@@ -384,6 +411,27 @@ impl Write for TcpConnection {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn silent_addresses_are_replaced_when_no_extra_socket_is_left() {
+        // A listener whose queue is full ignores further connections.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let full = socket.listen(0).unwrap();
+        let silent = full.local_addr().unwrap();
+        let _queued = TcpStream::connect(silent).await.unwrap();
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let working = listener.local_addr().unwrap();
+        let extra_sockets = Semaphore::new(1);
+
+        let started_at = Instant::now();
+        let connected = race_connections(&[silent, silent, working], &extra_sockets).await;
+
+        assert_eq!(connected.unwrap().1, working);
+        assert!(started_at.elapsed() >= 2 * HEAD_START + EXTRA_SOCKET_WAIT);
+        assert_eq!(extra_sockets.available_permits(), 1);
+    }
 
     #[test]
     fn interleaves_address_families_in_order() {

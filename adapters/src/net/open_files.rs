@@ -3,10 +3,13 @@
 
 use rustix::process::{Resource, getrlimit};
 
-/// The file descriptors that are set aside for the store's open files, the Raft log and `ATTEMPTS_MIN` attempts.
+/// The file descriptors that are set aside for the store's open files, the Raft log, `ATTEMPTS_MIN` attempts and
+/// `EXTRA_SOCKETS_MAX` sockets.
 const RESERVED: usize = 2048;
-/// The number of attempts that may be in flight however low the limit is.
+/// The number of attempts that may be in flight if the limit is at least `RESERVED`.
 const ATTEMPTS_MIN: usize = 512;
+/// The number of sockets that may be open because attempts try several addresses at once.
+const EXTRA_SOCKETS_MAX: usize = 256;
 /// From this limit on, the store keeps `STORE_EXTRA` more files open (`storage/rocks/src/layout.rs`).
 const MANY_FILES: usize = 32 * 1024;
 const STORE_EXTRA: usize = 3072;
@@ -15,7 +18,12 @@ const PEERS_MAX: usize = 512;
 
 /// Returns the number of attempts in flight for which the process has file descriptors.
 pub fn attempts_max() -> usize {
-    ATTEMPTS_MIN + unclaimed() / 4
+    (open_files_limit() / 4).clamp(1, ATTEMPTS_MIN) + unclaimed() / 4
+}
+
+/// Returns the number of sockets that all attempts together may open besides the first one of each.
+pub(super) fn extra_sockets_max() -> usize {
+    (open_files_limit() / 16).min(EXTRA_SOCKETS_MAX)
 }
 
 /// Returns the maximum number of idle HTTP connections to keep for reuse. Without an idle connection, a request needs a
