@@ -21,6 +21,7 @@ use pushrail_model::api_key::Role;
 use pushrail_model::ids::{ApiKeyId, NodeId, TenantId};
 use pushrail_model::time::Timestamp;
 use pushrail_raft::replica::Replica;
+use rustix::io::Errno;
 use tonic::Status;
 use tonic::transport::server::TcpConnectInfo;
 
@@ -145,7 +146,7 @@ impl AuthGuard {
         error: ApiError,
     ) -> Status {
         let status = status::from_write_error(error.clone());
-        if error != ApiError::KeysUnconfirmed {
+        if !matches!(error, ApiError::KeysUnconfirmed | ApiError::Busy { .. }) {
             counter!(DENIED_TOTAL, "reason" => status::error_reason(&error).name).increment(1);
             let address = address.map(|address| address.to_string()).unwrap_or_default();
             self.0
@@ -215,7 +216,7 @@ impl AuthGuard {
                     .ok_or(ApiError::KeyInvalid)
             });
         // Order: try the bootstrap key last, so that ordinary calls do not read its file.
-        stored.or_else(|error| match self.read_bootstrap_key() {
+        stored.or_else(|error| match self.read_bootstrap_key()? {
             Some(expected) if api_secret::secrets_match(&expected, key) => {
                 Ok(Caller::bootstrap(api_secret::hash(key)))
             }
@@ -264,9 +265,19 @@ impl AuthGuard {
     }
 
     /// Reads the bootstrap key from its file on every call, so that deleting the file revokes the key.
-    fn read_bootstrap_key(&self) -> Option<String> {
-        let text = std::fs::read_to_string(self.0.bootstrap_key_file.as_deref()?).ok()?;
-        Some(text.trim().to_owned()).filter(|key| key.len() >= BOOTSTRAP_LENGTH_MIN)
+    fn read_bootstrap_key(&self) -> Result<Option<String>, ApiError> {
+        match self.0.bootstrap_key_file.as_deref().map(std::fs::read_to_string) {
+            Some(Ok(text)) => {
+                Ok(Some(text.trim().to_owned()).filter(|key| key.len() >= BOOTSTRAP_LENGTH_MIN))
+            }
+            // Clients give up on an invalid key, but retry if the node is busy.
+            Some(Err(error)) if matches!(Errno::from_io_error(&error), Some(Errno::MFILE | Errno::NFILE)) => {
+                Err(ApiError::Busy {
+                    resource: "open files",
+                })
+            }
+            Some(Err(_)) | None => Ok(None),
+        }
     }
 }
 

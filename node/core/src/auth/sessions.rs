@@ -222,7 +222,7 @@ impl AuthGuard {
                 ..Caller::bootstrap(0)
             },
             GrantSigner::Bootstrap => Caller::bootstrap(api_secret::hash(
-                &self.read_bootstrap_key().ok_or(ApiError::KeyInvalid)?,
+                &self.read_bootstrap_key()?.ok_or(ApiError::KeyInvalid)?,
             )),
             GrantSigner::Key(id) => self.load_caller(&id.parse().map_err(|_| ApiError::KeyInvalid)?)?,
             GrantSigner::Person(person) if grant.purpose == GrantPurpose::Console => {
