@@ -38,7 +38,7 @@ use crate::delivery::message::DeliveryToRequeue;
 use crate::delivery::order;
 use crate::delivery::outbound::endpoints::EndpointTable;
 use crate::delivery::outgoing::{self, OutgoingContent, WithholdReason};
-use crate::delivery::recent_limits::{RecentLimits, WAIT_MIN};
+use crate::delivery::recent_limits::RecentLimits;
 use crate::delivery::refilter;
 use crate::delivery::sizing::{self, BatchSizer, SizeForecast};
 use crate::delivery::unknown_code;
@@ -236,8 +236,9 @@ async fn prepare_contents<'a>(
     let prepared = outgoing::prepare_batch(scripts, keyring, tenant, &job.due, withheld, &mut sizer).await;
     if prepared.is_empty() {
         context.limits.record(DeliveryLimit::Memory);
-    } else if started_at.elapsed() >= WAIT_MIN && transform.is_some() {
-        context.limits.record(DeliveryLimit::Scripts);
+    } else if let (Some(_), DeliveryState::Scheduled { due }) = (transform, job.due[0].delivery.state) {
+        let late = context.replica.lease().state_time_now().since(due).as_duration();
+        context.limits.record_transform(started_at.elapsed(), late);
     }
     (prepared, sizer.finish())
 }

@@ -8,6 +8,8 @@ use pushrail_raft::status::DeliveryLimit;
 
 /// A shorter wait is not reported, because every burst of events causes one.
 pub(crate) const WAIT_MIN: Duration = Duration::from_secs(1);
+/// A destination whose transforms take this long is held back by them, if its deliveries are late.
+const TRANSFORM_WAIT_MIN: Duration = Duration::from_millis(250);
 /// How long a limit is reported after it last applied.
 const REPORTED_FOR: Duration = Duration::from_secs(5);
 /// Each request that waits for a transform holds a megabyte. If this many do, they are why memory is short.
@@ -32,6 +34,13 @@ impl RecentLimits {
             limit
         };
         self.lock().insert(limit, Instant::now());
+    }
+
+    /// Notes that a request waited this long for its transforms, and is now this late.
+    pub(crate) fn record_transform(&self, waited: Duration, late: Duration) {
+        if waited >= TRANSFORM_WAIT_MIN && late >= WAIT_MIN {
+            self.record(DeliveryLimit::Scripts);
+        }
     }
 
     /// Counts a request as waiting for a transform, until the result is dropped.
