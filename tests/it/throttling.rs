@@ -11,6 +11,7 @@ use pushrail_api::v1;
 
 use crate::terminal::{CliTerminal, assert_contains};
 use crate::test_env::{TestEnv, WAIT_TIMEOUT};
+use crate::web_client::WebClient;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn poison_events_do_not_block_others() {
@@ -236,6 +237,17 @@ async fn destination_rate_limit_is_enforced() {
         last = api.publish(event("acme", "hook.made", "{}")).await.unwrap().event;
     }
     wait_for_reason(&env, &last, v1::WaitReason::RateLimit).await;
+    let console = WebClient::new(env.cluster.http_addresses()[0], "");
+    eventually("the destination's page names the limit", WAIT_TIMEOUT, || async {
+        let (_, page) = console.get_page("destinations/hook").await;
+        let line = page
+            .lines()
+            .find(|line| line.contains("Deliveries are waiting for"));
+        line.is_some_and(|line| line.contains("rate limit"))
+            .then_some(())
+            .ok_or(page)
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

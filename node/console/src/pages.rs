@@ -9,6 +9,7 @@ mod credential;
 mod dead_letters;
 mod destination;
 mod destination_edit;
+mod destination_wait;
 mod destinations;
 mod draft_test;
 mod event;

@@ -14,7 +14,7 @@ use tonic::Status;
 use crate::kind_fields;
 use crate::page_layout::{self, PageResult};
 use crate::pages::recent_attempts::{self, LastError};
-use crate::pages::{dead_letters, destinations, route};
+use crate::pages::{dead_letters, destination_wait, destinations, route};
 use crate::params::invalid_field_error;
 use crate::request::ConsoleRequest;
 use crate::view::backlog::BacklogNotice;
@@ -37,6 +37,7 @@ struct DestinationPage<'a> {
     attempts: Table,
     state: StatusBadge,
     reason: String,
+    waits_for: Option<&'static str>,
     is_active: bool,
     backlog: BacklogNotice,
     test: Option<(StatusBadge, RequestResponseView)>,
@@ -221,6 +222,7 @@ async fn render(
             .as_ref()
             .map(|health| health.why.clone())
             .unwrap_or_default(),
+        waits_for: destination_wait::describe(request, &destination).await,
         backlog: BacklogNotice::new(request, std::slice::from_ref(&destination)),
         is_active: destination.state() == DestinationState::Active,
         test,
