@@ -87,8 +87,12 @@ fn search_paths(number: usize) -> Vec<(&'static str, String)> {
             "attempts by destination",
             format!("attempts?destination={DESTINATION}"),
         ),
-        ("failed attempts", "attempts?outcome=failed".to_owned()),
-        ("dead letters", "dead-letters".to_owned()),
+        // Failures are rare. Small pages are full with a tenth of the data too, so they have the same number of rows.
+        (
+            "failed attempts",
+            "attempts?outcome=failed&page_size=5".to_owned(),
+        ),
+        ("dead letters", "dead-letters?page_size=5".to_owned()),
     ]
 }
 
