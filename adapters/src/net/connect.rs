@@ -431,6 +431,18 @@ mod tests {
         assert_eq!(connected.unwrap().1, working);
         assert!(started_at.elapsed() >= 2 * HEAD_START + EXTRA_SOCKET_WAIT);
         assert_eq!(extra_sockets.available_permits(), 1);
+
+        let addresses = [silent; 3];
+        let mut racing = std::pin::pin!(race_connections(&addresses, &extra_sockets));
+        assert!(
+            timeout(2 * (HEAD_START + EXTRA_SOCKET_WAIT), &mut racing)
+                .await
+                .is_err()
+        );
+        // The state 02 is SYN_SENT.
+        let connecting = format!(":{:04X} 02 ", silent.port());
+        let table = std::fs::read_to_string("/proc/net/tcp").unwrap();
+        assert!(table.matches(&connecting).count() <= 2, "{table}");
     }
 
     #[test]
