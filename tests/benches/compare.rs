@@ -1,6 +1,7 @@
 //! Compares this build with another binary (`OLD`: its path) on the workloads of `node/docs/speed.md`. The binaries
 //! take turns for `ROUNDS` rounds (default: 3) of `TIME` each (default: 10s), and the medians are printed. `ONLY`
-//! selects the workloads whose arguments contain its value, and `EXTRA` adds arguments for `pushrail bench`.
+//! selects the workloads whose arguments contain its value, and `EXTRA` adds arguments for `pushrail bench`. `NEW`
+//! names a binary to measure instead of this build, such as that of a release.
 
 #![allow(
     clippy::print_stdout,
@@ -18,7 +19,7 @@ use serde_json::Value;
 /// The `pushrail bench` arguments of each workload, and the results to compare for that workload.
 const WORKLOADS: [(&str, &[&str]); 10] = [
     (
-        "deliver --production --tls --warm-up 3s",
+        "deliver --production --tls --warm-up 10s",
         &["delivered_per_second", "node_cpu_ms_per_event"],
     ),
     ("latency --production --tls", &["received_ms/p50"]),
@@ -49,7 +50,7 @@ fn main() {
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }
-    let programs = [PathBuf::from(var("OLD").expect("OLD is set")), pushrail_binary()];
+    let programs = [PathBuf::from(var("OLD").expect("OLD is set")), new_binary()];
     let rounds: usize = var("ROUNDS").map_or(3, |rounds| rounds.parse().unwrap());
     let only = var("ONLY").unwrap_or_default();
     for (arguments, results) in WORKLOADS
@@ -70,10 +71,14 @@ fn main() {
     }
 }
 
+fn new_binary() -> PathBuf {
+    var("NEW").map_or_else(|_| pushrail_binary(), PathBuf::from)
+}
+
 fn run_workload(program: &Path, arguments: &str) -> Value {
     let time = var("TIME").unwrap_or("10s".to_owned());
     let extra = var("EXTRA").unwrap_or_default();
-    let output = Command::new(pushrail_binary())
+    let output = Command::new(new_binary())
         .args(
             format!("bench {arguments} {extra} --nodes 3 --json --time {time} --program").split_whitespace(),
         )
