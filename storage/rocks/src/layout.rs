@@ -172,8 +172,8 @@ pub(crate) fn family_and_prefix(table: Table) -> (TableFamily, u8) {
     }
 }
 
-/// Options that RocksDB's C interface can only set on an open database.
-pub(crate) const QUEUE_DYNAMIC: [(&str, &str); 1] = [
+/// The queue family's options for which RocksDB's C interface has no function.
+const QUEUE_OPTIONS: [(&str, &str); 1] = [
     // When a scan skips this many consecutive tombstones, RocksDB replaces them with one range tombstone, which speeds
     // up later scans. This matters when a shard moves. The new owner scans each queue from its start, and every
     // delivery since the last compaction has left a tombstone there. The test
@@ -240,6 +240,9 @@ pub(crate) fn database_options(shared: &SharedResources) -> Options {
     db.set_max_background_jobs(3);
     // Each start reads the whole manifest, and each checkpoint copies it. By default, it grows to a gigabyte.
     db.set_max_manifest_file_size(4 * MIB);
+    // Each start would otherwise open 20 files of every era, to count their tombstones. Without those counts, RocksDB
+    // schedules the compactions of existing files by their size.
+    db.set_skip_stats_update_on_db_open(true);
     // Sync large files incrementally, so that the Raft log's fsync does not wait behind them.
     db.set_bytes_per_sync(MIB as u64);
     db.set_keep_log_file_num(4);
@@ -271,16 +274,14 @@ pub(crate) fn with_open_file_limit() -> Options {
 /// Returns all column families with their options. RocksDB's `default` family stays empty.
 pub(crate) fn family_descriptors(shared: &SharedResources, eras: &[Era]) -> Vec<ColumnFamilyDescriptor> {
     let default = ColumnFamilyDescriptor::new("default", base_options(shared, 4 * 1024));
-    let finished = FINISHED_ERA_OPTIONS
-        .map(|(name, value)| format!("{name}={value}"))
-        .join(";");
+    // Parsing options is slow, so all finished eras get copies.
+    let finished = with_named_options(era_options(shared), &FINISHED_ERA_OPTIONS);
     let ours = TableFamily::all(eras).map(|family| {
-        let mut options = family_options(family, shared);
-        if family.era().is_some_and(|era| Some(&era) != eras.last()) {
-            options = options
-                .get_options_from_string(&finished)
-                .expect("the options are valid");
-        }
+        let options = if family.era().is_some_and(|era| Some(&era) != eras.last()) {
+            finished.clone()
+        } else {
+            family_options(family, shared)
+        };
         ColumnFamilyDescriptor::new(family.name(), options)
     });
     std::iter::once(default).chain(ours).collect()
@@ -293,21 +294,33 @@ pub(crate) fn family_options(family: TableFamily, shared: &SharedResources) -> O
         // Ordinary compactions, which writes trigger, are enough to remove this family's tombstones. Periodic
         // compaction stays off, because it would rewrite a month of indexes only to save a few milliseconds when a
         // shard moves.
-        TableFamily::Queue => base_options(shared, 8 * 1024),
+        TableFamily::Queue => with_named_options(base_options(shared, 8 * 1024), &QUEUE_OPTIONS),
         TableFamily::Events => blob_options(shared, BLOB_BYTES_MIN),
         // The block size is a compromise. Larger blocks compress better, but the `explain` query reads a whole block
         // for each delivery.
         TableFamily::Attempts => base_options(shared, 16 * 1024),
-        TableFamily::Era(_) => {
-            let mut era = blob_options(shared, ERA_BLOB_BYTES_MIN);
-            // There can be hundreds of eras, so one that gets few writes must use little memory.
-            era.set_memtable_prefix_bloom_ratio(0.0);
-            era.set_arena_block_size(32 * 1024);
-            // By default, RocksDB would rewrite an era 30 days after any change to it.
-            era.set_ttl(0);
-            era
-        }
+        TableFamily::Era(_) => era_options(shared),
     }
+}
+
+fn era_options(shared: &SharedResources) -> Options {
+    let mut era = blob_options(shared, ERA_BLOB_BYTES_MIN);
+    // There can be hundreds of eras, so one that gets few writes must use little memory.
+    era.set_memtable_prefix_bloom_ratio(0.0);
+    era.set_arena_block_size(32 * 1024);
+    // By default, RocksDB would rewrite an era 30 days after any change to it.
+    era.set_ttl(0);
+    era
+}
+
+fn with_named_options(mut options: Options, named: &[(&str, &str)]) -> Options {
+    let pairs: Vec<_> = named
+        .iter()
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    options
+        .get_options_from_string(pairs.join(";"))
+        .expect("the options are valid")
 }
 
 fn blob_options(shared: &SharedResources, blob_bytes_min: u64) -> Options {

@@ -18,7 +18,7 @@ use crate::compaction::CompactionTracker;
 use crate::database::{Database, RocksDb};
 use crate::era::EraList;
 use crate::error::store_error_mapper;
-use crate::layout::{self, LEVELS, QUEUE_DYNAMIC, RocksOptions, SharedResources, TableFamily};
+use crate::layout::{self, LEVELS, RocksOptions, SharedResources, TableFamily};
 use crate::reclaim::DeletionTracker;
 use crate::view::StateView;
 
@@ -98,7 +98,6 @@ impl RocksStore {
             format!("open the state in {}", path.display()),
         ))?;
         let store = Self::from_db(db, shared, eras);
-        store.set_options(TableFamily::Queue, &QUEUE_DYNAMIC)?;
         store.record_deletions_before_open()?;
         Ok(store)
     }
