@@ -232,8 +232,8 @@ pub trait StoreReader {
     /// Calls `visitor` for each row in `range`, in the range's direction.
     fn scan(&self, table: Table, range: KeyRange, visitor: &mut RowVisitor<'_>) -> Result<(), StoreError>;
 
-    /// Calls `visitor` for each row in `ranges`. The ranges must be sorted and disjoint, and each must have the
-    /// ascending direction.
+    /// Calls `visitor` for each row in `ranges`. The ranges must be disjoint, have the same direction, and be sorted in
+    /// that direction.
     ///
     /// In RocksDB this is much faster than separate scans. However, it may step over every deletion marker (tombstone)
     /// between the ranges, so do not use it on tables with many deletions, such as `Due`.

@@ -44,7 +44,7 @@ impl<'a> TableScanner<'a> {
         } {
             if let Some(mut rows) = self.open(family, range)
                 && self
-                    .visit_until(&mut rows, None, range.direction, visitor)?
+                    .visit_while(&mut rows, |_| true, range.direction, visitor)?
                     .is_break()
             {
                 return Ok(ControlFlow::Break(()));
@@ -60,14 +60,19 @@ impl<'a> TableScanner<'a> {
         ranges: &[KeyRange],
         visitor: &mut RowVisitor<'_>,
     ) -> Result<(), StoreError> {
-        debug_assert!(ranges.iter().all(|range| range.direction == Direction::Ascending));
         let ranges: Vec<_> = ranges.iter().filter(|range| !range.is_empty()).collect();
         let (Some(first), Some(last)) = (ranges.first(), ranges.last()) else {
             return Ok(());
         };
+        let direction = first.direction;
+        debug_assert!(ranges.iter().all(|range| range.direction == direction));
+        let (lowest, highest) = match direction {
+            Direction::Ascending => (first, last),
+            Direction::Descending => (last, first),
+        };
         let all = KeyRange {
-            start: first.start.clone(),
-            ..(*last).clone()
+            start: lowest.start.clone(),
+            ..(*highest).clone()
         };
         let mut shared_rows = match self.table.seq_offset() {
             Some(_) => None,
@@ -76,10 +81,8 @@ impl<'a> TableScanner<'a> {
         for range in ranges {
             let flow = if let Some(rows) = &mut shared_rows {
                 let (start, end) = stored_bounds(self.table, range);
-                if rows.key().is_some_and(|key| key < start.as_slice()) {
-                    rows.seek(start);
-                }
-                self.visit_until(rows, Some(&end), Direction::Ascending, visitor)?
+                advance_to(rows, &start, &end, direction);
+                self.visit_while(rows, |key| *start <= *key && *key < *end, direction, visitor)?
             } else {
                 self.scan(range, visitor)?
             };
@@ -113,7 +116,11 @@ impl<'a> TableScanner<'a> {
         while let Some(mut rows) = waiting.pop() {
             let limit = waiting.last().and_then(Rows::key);
             assert!(rows.key() != limit, "a row of {:?} is in two eras", self.table);
-            if self.visit_until(&mut rows, limit, direction, visitor)?.is_break() {
+            let is_next = |key: &[u8]| comes_before(key, limit, direction);
+            if self
+                .visit_while(&mut rows, is_next, direction, visitor)?
+                .is_break()
+            {
                 return Ok(ControlFlow::Break(()));
             }
             insert(&mut waiting, rows)?;
@@ -121,14 +128,14 @@ impl<'a> TableScanner<'a> {
         Ok(ControlFlow::Continue(()))
     }
 
-    fn visit_until(
+    fn visit_while(
         &self,
         rows: &mut Rows<'a>,
-        limit: Option<&[u8]>,
+        is_wanted: impl Fn(&[u8]) -> bool,
         direction: Direction,
         visitor: &mut RowVisitor<'_>,
     ) -> Result<ControlFlow<()>, StoreError> {
-        while let Some((key, value)) = rows.item().filter(|(key, _)| comes_before(key, limit, direction)) {
+        while let Some((key, value)) = rows.item().filter(|(key, _)| is_wanted(key)) {
             if visitor(&key[1..], value)?.is_break() {
                 return Ok(ControlFlow::Break(()));
             }
@@ -169,6 +176,20 @@ pub(crate) fn stored_bounds(table: Table, range: &KeyRange) -> (Vec<u8>, Vec<u8>
         None => vec![prefix + 1],
     };
     (prefixed_key(prefix, &range.start).to_vec(), end)
+}
+
+/// Moves an iterator past the rows that come before a range, if it is not there already.
+fn advance_to(rows: &mut Rows<'_>, start: &[u8], end: &[u8], direction: Direction) {
+    match direction {
+        Direction::Ascending if rows.key().is_some_and(|key| key < start) => rows.seek(start),
+        Direction::Descending if rows.key().is_some_and(|key| key >= end) => {
+            rows.seek_for_prev(end);
+            if rows.key() == Some(end) {
+                rows.prev();
+            }
+        }
+        Direction::Ascending | Direction::Descending => {}
+    }
 }
 
 fn comes_before(key: &[u8], limit: Option<&[u8]>, direction: Direction) -> bool {

@@ -256,15 +256,20 @@ pub fn list(
     } else {
         None
     };
-    for day in days_to_scan(read, filter, direction, from)? {
+    let days = days_to_scan(read, filter, direction, from)?;
+    let day_prefixes: Vec<_> = days
+        .iter()
+        .map(|day| match &destination {
+            Some(destination) => prefix(&[day, &partition, &tenant, destination]),
+            None => prefix(&[day, &partition, &tenant]),
+        })
+        .collect();
+    let mut failures = failed::DaysWithFailures::new(&day_prefixes, direction);
+    for (position, (day, day_prefix)) in days.iter().zip(&day_prefixes).enumerate() {
         if builder.is_exhausted() {
             builder.mark_truncated();
             break;
         }
-        let day_prefix = match &destination {
-            Some(destination) => prefix(&[&day, &partition, &tenant, destination]),
-            None => prefix(&[&day, &partition, &tenant]),
-        };
         let range = KeyRange {
             start: [day_prefix.as_slice(), &filter.since.0.to_be_bytes()].concat(),
             end: Some([day_prefix.as_slice(), &filter.until.0.to_be_bytes()].concat()),
@@ -277,9 +282,10 @@ pub fn list(
             // Both paths use the same order and cursors.
             None if coverage
                 .as_ref()
-                .is_some_and(|coverage| coverage.covers_attempts(&day_prefix)) =>
+                .is_some_and(|coverage| coverage.covers_attempts(day_prefix)) =>
             {
-                failed::scan_day(read, &day_prefix, range, filter, &mut builder)?
+                failures.includes(read, position)?
+                    && failed::scan_day(read, day_prefix, range, filter, &mut builder)?
             }
             None => scan_tenant(read, range, filter, &mut builder)?,
         };

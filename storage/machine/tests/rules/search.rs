@@ -9,7 +9,7 @@ use pushrail_machine::store::Direction;
 use pushrail_model::event::Event;
 use pushrail_model::format::FORMAT_V2;
 use pushrail_model::ids::DestinationNo;
-use pushrail_model::outcome::Cause;
+use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::time::Span;
 
 use crate::lists::{self, acme_key, list_with_all_page_sizes};
@@ -114,6 +114,44 @@ fn rare_failure_search_needs_no_extra_reads() {
 
     assert_eq!((frequent.0, none.0), (6, 0));
     assert!(none.1 < frequent.1, "{none:?} and {frequent:?}");
+}
+
+#[test]
+fn finds_failures_between_days_without_any() {
+    let mut machine = lists::machine_with_two_tenants();
+    raise_to_v2(&mut machine);
+    while run_index_step(&mut machine, 100) {}
+    for day in 1..=20 {
+        machine.time = machine.time.plus(Span::DAY);
+        lists::publish(&mut machine, "globex", 1);
+        if [4, 5, 13].contains(&day) {
+            lists::publish(&mut machine, "acme", 1);
+        }
+    }
+    let list = |outcome| {
+        let filter = attempts::AttemptFilter {
+            outcome,
+            ..attempts::AttemptFilter::default()
+        };
+        list_with_all_page_sizes(|direction, from, budget| {
+            attempts::list(
+                &machine.store,
+                acme_key(&machine),
+                &filter,
+                direction,
+                from,
+                budget,
+            )
+            .unwrap()
+        })
+    };
+
+    let failed = list(Some(attempts::OutcomeKind::Failed));
+
+    let mut expected = list(None);
+    expected.retain(|record| record.attempt.outcome != Outcome::Delivered);
+    assert_eq!(failed.len(), 12 + 3 * 2);
+    assert_eq!(failed, expected);
 }
 
 /// Publishes three events: a plain event, one with an idempotency key, and one that no route matches. If `attributes`

@@ -111,7 +111,12 @@ impl TestRng {
             end: pair.get(1).cloned(),
             ..KeyRange::prefix(&pair[0])
         };
-        bounds.chunks(2).map(range).collect()
+        let ranges = bounds.chunks(2).map(range);
+        if self.next_below(2) == 0 {
+            ranges.rev().map(KeyRange::descending).collect()
+        } else {
+            ranges.collect()
+        }
     }
 
     fn random_range(&mut self) -> KeyRange {

@@ -15,6 +15,45 @@ const KEYS_MIN: usize = 64;
 /// The maximum number of index keys that any round of a search reads for each cause and status.
 const KEYS_MAX: usize = 4096;
 
+/// Finds the days on which a tenant has rows in the index. Most tenants have none on most days, and one scan over many
+/// days is cheaper than a scan for each.
+pub(super) struct DaysWithFailures<'a> {
+    /// The tenant's key prefix for each day, in the order of the search.
+    day_prefixes: &'a [Vec<u8>],
+    direction: Direction,
+    /// The position of the day that the last scan found, or the number of days if it found none.
+    found: Option<usize>,
+}
+
+impl<'a> DaysWithFailures<'a> {
+    pub(super) fn new(day_prefixes: &'a [Vec<u8>], direction: Direction) -> Self {
+        Self {
+            day_prefixes,
+            direction,
+            found: None,
+        }
+    }
+
+    /// Whether the day at `position` has rows. Positions must increase from call to call.
+    pub(super) fn includes(&mut self, read: &dyn StoreReader, position: usize) -> Result<bool, StoreError> {
+        if self.found.is_none_or(|found| found < position) {
+            let remaining = &self.day_prefixes[position..];
+            let range = |day_prefix: &Vec<u8>| KeyRange {
+                direction: self.direction,
+                ..KeyRange::prefix(day_prefix)
+            };
+            let ranges: Vec<_> = remaining.iter().map(range).collect();
+            let mut empty_days = ranges.len();
+            read.scan_ranges(FailedAttemptKey::TABLE, &ranges, &mut |key, _| {
+                empty_days = ranges.iter().take_while(|range| !range.contains(key)).count();
+                Ok(tables::continue_if(false))
+            })?;
+            self.found = Some(position + empty_days);
+        }
+        Ok(self.found == Some(position))
+    }
+}
+
 /// Adds a tenant's failed attempts of one day to the page. `day_prefix` is the key prefix for that day and tenant. Both
 /// `range` and the page's cursor are expressed as `AttemptByTenantKey`s. Returns whether the page ended within the
 /// range.
