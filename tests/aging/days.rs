@@ -10,8 +10,9 @@ use crate::ledger::Ledger;
 use crate::nodes::{Files, MEASURED, Nodes};
 use crate::report::{Report, format_number};
 use crate::requirements::{COLUMNS, Day, Finding, Measurements, ROW_BYTES_PER_EVENT};
+use crate::timings::{self, Timings};
 use crate::workload::Workload;
-use crate::{MIB, Options, TIMEOUT, plot, timings};
+use crate::{MIB, Options, TIMEOUT, plot};
 
 const ALL: [u64; 3] = [1, 2, 3];
 /// The node that has the outages and loses its disk, and the other nodes.
@@ -19,6 +20,7 @@ const FAILING: u64 = 3;
 const HEALTHY: [u64; 2] = [1, 2];
 /// The disk space for sizes that no setting shrinks: two log files, and the headroom that a snapshot needs.
 const FIXED_BYTES: f64 = 32.0 * MIB;
+const TIMING_ROUNDS: u32 = 5;
 /// The lines that a node logs about its work.
 const ERASED: &[&str] = &["erased data was removed from the disk", "Payloads"];
 const KEYS_ERASED: &[&str] = &["erased data was removed from the disk", "Keys"];
@@ -134,7 +136,10 @@ impl<'a> Simulation<'a> {
         let after = self.nodes.io_counts();
         let files = self.nodes.files();
         let retention = self.options.retention;
-        if retention >= 10 && [retention / 10, retention].contains(&day) {
+        if day == retention / 10 {
+            self.nodes.copy_disks();
+        }
+        if day == retention && retention >= 10 {
             self.measure_timings().await;
         }
         Day {
@@ -263,17 +268,34 @@ impl<'a> Simulation<'a> {
         counted.unwrap_or(self.nodes.io_counts().written as f64)
     }
 
+    /// Times the copies with a tenth of the data and the full disks in turns, because the machine's speed varies.
     async fn measure_timings(&mut self) {
-        self.start_by_day(22.5, &ALL).await;
-        let mut times = timings::searches(&mut self.nodes, &self.workload).await;
+        let (mut tenth, mut full) = (Vec::new(), Vec::new());
+        for round in 0..TIMING_ROUNDS {
+            let hour = 22.5 + f64::from(round) / 20.0;
+            self.nodes.mount_copies();
+            tenth.push(self.time_day(self.day / 10, hour).await);
+            self.nodes.unmount_copies();
+            full.push(self.time_day(self.day, hour).await);
+        }
+        self.measurements.timings = Some([tenth, full].map(|rounds| timings::medians(&rounds)));
+        // A round of the scrub may have ended in a process that was killed.
+        self.measurements.scrubs.push((0.0, true));
+    }
+
+    /// Times the nodes once, with the data that they had at the end of `day`.
+    async fn time_day(&mut self, day: u32, hour: f64) -> Timings {
+        self.configure_daytime();
+        self.nodes.set_clocks(day, hour);
+        self.nodes.start(&ALL).await;
+        let events = self.workload.published * day as usize / self.day as usize;
+        let mut times = timings::searches(&mut self.nodes, &self.workload, events).await;
         // The first page of a scan has a constant limit on rows, which a tenth of this data does not reach.
         times.retain(|(name, _)| !name.ends_with("(scan)"));
         times.push(timings::start_up(&mut self.nodes, FAILING).await);
         times.push(timings::failover(&mut self.nodes).await);
-        self.measurements.timings.push(times);
-        // A round of the scrub may have ended in a process that was killed.
-        self.measurements.scrubs.push((0.0, true));
         self.nodes.stop().await;
+        times
     }
 
     /// Checks the events of every node and of a last backup, and returns their number. Leaves the nodes running.
@@ -304,10 +326,14 @@ impl<'a> Simulation<'a> {
     }
 
     async fn start_by_day(&mut self, hour: f64, ids: &[u64]) {
-        self.nodes.configure("raft.erase_within=24h");
-        self.nodes.configure("state.verify_every=0s");
+        self.configure_daytime();
         self.nodes.set_clocks(self.day, hour);
         self.nodes.start(ids).await;
+    }
+
+    fn configure_daytime(&mut self) {
+        self.nodes.configure("raft.erase_within=24h");
+        self.nodes.configure("state.verify_every=0s");
     }
 
     /// Publishes this many hours' worth of events.

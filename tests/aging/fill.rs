@@ -161,7 +161,7 @@ impl FilledNode {
         let mut times = vec![timings::start_up(nodes, MEASURED).await];
         nodes.cluster.wait_until_ready().await;
         resources.push(("memory after start-up (MiB)", nodes.memory_bytes() / MIB));
-        times.extend(timings::searches(nodes, workload).await);
+        times.extend(timings::searches(nodes, workload, workload.published).await);
         let rate = |started_at: Instant| events as f64 / started_at.elapsed().as_secs_f64();
         let started_at = Instant::now();
         workload.publish(&nodes.api(), events).await;

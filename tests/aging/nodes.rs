@@ -127,6 +127,35 @@ impl Nodes {
         }
     }
 
+    /// Copies the disk of each stopped node to a disk of the same kind.
+    pub(crate) fn copy_disks(&mut self) {
+        for (disk, copy) in self.disks_and_copies() {
+            fs::create_dir(&copy).unwrap();
+            mount(&copy, "mode=700");
+            run_command(Command::new("cp").arg("-aT").args([disk, copy]));
+        }
+    }
+
+    /// Hides the disks of the stopped nodes behind their copies. The nodes keep their addresses, which are stored.
+    pub(crate) fn mount_copies(&mut self) {
+        for (disk, copy) in self.disks_and_copies() {
+            run_command(Command::new("mount").arg("--bind").args([copy, disk]));
+        }
+    }
+
+    pub(crate) fn unmount_copies(&mut self) {
+        for (disk, _) in self.disks_and_copies() {
+            run_command(Command::new("umount").arg(disk));
+        }
+    }
+
+    fn disks_and_copies(&mut self) -> Vec<(PathBuf, PathBuf)> {
+        let ids = self.cluster.ids().into_iter();
+        ids.map(|id| self.cluster.node(id).data_dir())
+            .map(|disk| (disk.clone(), disk.with_added_extension("copy")))
+            .collect()
+    }
+
     pub(crate) fn api(&self) -> ApiClient {
         self.cluster.api(MEASURED)
     }

@@ -60,7 +60,7 @@ pub(crate) struct Measurements {
     /// The memory after each round of the unbroken run.
     pub(crate) memory: Vec<f64>,
     /// The timings with a tenth of the data and with all of it.
-    pub(crate) timings: Vec<Timings>,
+    pub(crate) timings: Option<[Timings; 2]>,
 }
 
 impl Measurements {
@@ -138,7 +138,7 @@ impl Measurements {
             measured,
             limit,
         }));
-        if let [tenth, full] = self.timings.as_slice() {
+        if let Some([tenth, full]) = &self.timings {
             findings.extend(compare_timings(tenth, full));
         }
         findings

@@ -43,15 +43,15 @@ pub(crate) async fn failover(nodes: &mut Nodes) -> (&'static str, f64) {
 }
 
 /// Measures the first page of each search. The samples use different tenants, so that they do not hit the same cached
-/// rows. No event may have expired yet.
-pub(crate) async fn searches(nodes: &mut Nodes, workload: &Workload) -> Timings {
+/// rows. The nodes must have the workload's first `events` events.
+pub(crate) async fn searches(nodes: &mut Nodes, workload: &Workload, events: usize) -> Timings {
     let address = nodes.cluster.node(MEASURED).http_address();
     let client = http::client().build().unwrap();
     let mut timings = Vec::new();
     for (search, (name, _)) in search_paths(0).into_iter().enumerate() {
         let mut samples = Vec::new();
         for sample in 0..SEARCHES {
-            let number = workload.published / 2 + search * SEARCHES + sample;
+            let number = events / 2 + search * SEARCHES + sample;
             let tenant = &workload.endpoint(number).tenant;
             let url = format!(
                 "http://{address}/v1/tenants/{tenant}/{}",
@@ -59,7 +59,7 @@ pub(crate) async fn searches(nodes: &mut Nodes, workload: &Workload) -> Timings 
             );
             let started_at = Instant::now();
             let (status, body) = http::send(client.get(&url)).await.unwrap();
-            samples.push(started_at.elapsed());
+            samples.push(milliseconds_since(started_at));
             assert_eq!(status, 200, "{url}: {body}");
         }
         timings.push((name, median(samples)));
@@ -87,7 +87,8 @@ fn search_paths(number: usize) -> Vec<(&'static str, String)> {
             "attempts by destination",
             format!("attempts?destination={DESTINATION}"),
         ),
-        // Failures are rare. Small pages are full with a tenth of the data too, so they have the same number of rows.
+        // In a fill, failures are rare. Small pages are full with a tenth of the data too, so they have the same number
+        // of rows. In the simulated days, nothing fails, so these searches cover every day and find nothing.
         (
             "failed attempts",
             "attempts?outcome=failed&page_size=5".to_owned(),
@@ -96,18 +97,30 @@ fn search_paths(number: usize) -> Vec<(&'static str, String)> {
     ]
 }
 
+/// Returns the median of each timing over several rounds.
+pub(crate) fn medians(rounds: &[Timings]) -> Timings {
+    let names = rounds[0].iter().map(|(name, _)| *name).enumerate();
+    names
+        .map(|(row, name)| (name, median(rounds.iter().map(|round| round[row].1).collect())))
+        .collect()
+}
+
 /// Polls at a constant interval, because the growing delays of `eventually` would distort the time.
-async fn time_until(probe: impl AsyncFn() -> Result<(), String>) -> Duration {
+async fn time_until(probe: impl AsyncFn() -> Result<(), String>) -> f64 {
     let started_at = Instant::now();
     let mut interval = tokio::time::interval(Duration::from_millis(5));
     while let Err(error) = probe().await {
         assert!(started_at.elapsed() < TIMEOUT, "{error}");
         interval.tick().await;
     }
-    started_at.elapsed()
+    milliseconds_since(started_at)
 }
 
-fn median(mut samples: Vec<Duration>) -> f64 {
-    samples.sort_unstable();
-    samples[samples.len() / 2].as_secs_f64() * 1000.0
+fn milliseconds_since(start: Instant) -> f64 {
+    start.elapsed().as_secs_f64() * 1000.0
+}
+
+fn median(mut samples: Vec<f64>) -> f64 {
+    samples.sort_by(f64::total_cmp);
+    samples[samples.len() / 2]
 }
