@@ -131,11 +131,11 @@ impl<'a> TableScanner<'a> {
     fn visit_while(
         &self,
         rows: &mut Rows<'a>,
-        is_wanted: impl Fn(&[u8]) -> bool,
+        is_included: impl Fn(&[u8]) -> bool,
         direction: Direction,
         visitor: &mut RowVisitor<'_>,
     ) -> Result<ControlFlow<()>, StoreError> {
-        while let Some((key, value)) = rows.item().filter(|(key, _)| is_wanted(key)) {
+        while let Some((key, value)) = rows.item().filter(|(key, _)| is_included(key)) {
             if visitor(&key[1..], value)?.is_break() {
                 return Ok(ControlFlow::Break(()));
             }
