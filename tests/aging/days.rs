@@ -289,6 +289,9 @@ impl<'a> Simulation<'a> {
         self.nodes.set_clocks(day, hour);
         self.nodes.start(&ALL).await;
         let events = self.workload.published * day as usize / self.day as usize;
+        // An untimed pass opens the files, as on a node that has been running. Otherwise, the order of the searches
+        // would decide which of them open files. The cache is too small to keep the rows.
+        timings::searches(&mut self.nodes, &self.workload, events).await;
         let mut times = timings::searches(&mut self.nodes, &self.workload, events).await;
         // The first page of a scan has a constant limit on rows, which a tenth of this data does not reach.
         times.retain(|(name, _)| !name.ends_with("(scan)"));
