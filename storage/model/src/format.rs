@@ -15,7 +15,7 @@ pub const FORMAT_V2: u32 = 2;
 /// The third format, released in 0.2.0. Its additions include event types, portal settings, tenant profiles,
 /// recoveries, backfills, the issuer, trace contexts, and more destination settings.
 pub const FORMAT_V3: u32 = 3;
-/// The fourth format, which is not released yet. It stores events by era, and compares the nodes' states in slices.
+/// The fourth format, used since 0.3.0. It stores events by era, and compares the nodes' states in slices.
 pub const FORMAT_V4: u32 = 4;
 /// The newest format that this version reads. It also reads all older ones.
 pub const NEWEST: u32 = FORMAT_V4;
