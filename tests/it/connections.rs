@@ -7,11 +7,13 @@ use futures::future::join_all;
 use harness::eventually::eventually;
 use harness::hostile::callers::{self, HTTP2_START};
 use harness::http;
+use pushrail_api::v1;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+use tonic::Code;
 
-use crate::auth_node::{AuthenticatedNode, bearer_header, create_api_key};
+use crate::auth_node::{ADMIN_KEY, AuthenticatedNode, bearer_header, create_api_key, with_key};
 use crate::test_env::WAIT_TIMEOUT;
 use crate::web_client::WebClient;
 
@@ -123,13 +125,38 @@ async fn closes_stalled_but_not_idle_connections() {
     assert_eq!(long_poll["events"], serde_json::json!([]));
 }
 
+/// Sets the soft limit on open files of a running process.
+fn limit_open_files(pid: u32, limit: u32) {
+    let status = Command::new("prlimit")
+        .args([format!("--nofile={limit}:"), format!("--pid={pid}")])
+        .status();
+    assert!(status.unwrap().success());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bootstrap_key_is_retryable_without_fds() {
+    let node = AuthenticatedNode::start().await;
+    // The calls share one connection, because the node cannot accept another without a descriptor.
+    let mut tenants = node.env.api().tenants();
+    let mut list = async || {
+        let request = with_key(v1::ListTenantsRequest::default(), ADMIN_KEY);
+        tenants.list(request).await
+    };
+    list().await.unwrap();
+
+    limit_open_files(node.pid, 3);
+    let status = list().await.unwrap_err();
+    limit_open_files(node.pid, 500);
+
+    assert_eq!(status.code(), Code::Unavailable, "{status}");
+    assert!(status.message().contains("open files"), "{status}");
+    list().await.unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn connection_flood_does_not_exhaust_fds() {
     let mut node = AuthenticatedNode::start().await;
-    let limited = Command::new("prlimit")
-        .args(["--nofile=500", "--pid", &node.pid.to_string()])
-        .status();
-    assert!(limited.unwrap().success());
+    limit_open_files(node.pid, 500);
     let addresses = node.env.cluster.node(1);
 
     for port in [
@@ -157,7 +184,7 @@ async fn connection_flood_does_not_exhaust_fds() {
     }
     eventually("the closed connections are counted", WAIT_TIMEOUT, || async {
         let request = http::request(http::Method::GET, node.http, "/metrics");
-        let (_, page) = http::send(request.bearer_auth(crate::auth_node::ADMIN_KEY)).await?;
+        let (_, page) = http::send(request.bearer_auth(ADMIN_KEY)).await?;
         let closed = page.split_once(r#"pushrail_connections_closed_total{kind="peer",reason="limit"} "#);
         let counted = closed.is_some_and(|(_, count)| !count.starts_with('0'));
         counted.then_some(()).ok_or(page)

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use harness::cluster::ClusterOptions;
 use harness::eventually::eventually;
 use harness::load::LoadGenerator;
+use harness::process::{OnHarnessExit, Process, pushrail_binary};
 use harness::response_script::ResponseScript;
 use serde_json::json;
 
@@ -138,4 +139,61 @@ async fn cluster_status_names_the_limit_that_holds_deliveries_back() {
         })
         .await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn default_limit_follows_a_low_limit_on_open_files() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let terminal = CliTerminal::new(&mut env);
+    let script = ResponseScript::hold_until_released();
+    let hook = env
+        .create_webhook_with("acme", "hook", script, |hook| hook.concurrency = 180)
+        .await;
+    env.cluster.node(1).terminate(WAIT_TIMEOUT).await;
+    let mut args = vec!["--nofile=400".to_owned(), pushrail_binary().display().to_string()];
+    args.extend(env.cluster.node(1).args());
+    let log = env.cluster.directory().join("limited.log");
+    let _node = Process::spawn("prlimit".as_ref(), &args, OnHarnessExit::Kill, &log).unwrap();
+
+    let plan = TestEnv::load_plan("stuck", std::slice::from_ref(&hook), 180);
+    LoadGenerator::start(env.cluster.apis(), plan)
+        .finish(WAIT_TIMEOUT)
+        .await
+        .unwrap();
+
+    terminal
+        .wait_for_output("pushrail cluster status", "waiting for file descriptors")
+        .await;
+    let peak = env.receiver.peak_concurrency(&hook.path);
+    assert!(peak <= 100, "{peak} at once");
+    env.receiver.release_held();
+    env.wait_for_events(&hook, 180).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cluster_status_names_slow_transforms_of_one_destination() {
+    let mut env = TestEnv::start(ClusterOptions::three_nodes().with_nodes(1)).await;
+    let terminal = CliTerminal::new(&mut env);
+    // Half of the cores run transforms. With 16 requests for each of them, a request waits for 400 ms.
+    let cores = u32::try_from(std::thread::available_parallelism().unwrap().get()).unwrap();
+    let concurrency = (16 * cores.div_ceil(2)).min(256);
+    let hook = env
+        .create_webhook_with("acme", "hook", ResponseScript::default(), |hook| {
+            hook.concurrency = concurrency;
+        })
+        .await;
+    let handler = "function handler(webhook) {
+        const end = Date.now() + 25;
+        while (Date.now() < end) {}
+        return webhook;
+    }";
+    std::fs::write(terminal.home.join("handler.js"), handler).unwrap();
+    terminal.run_ok("pushrail destinations update hook --transform-file handler.js");
+
+    let plan = TestEnv::load_plan("slow", std::slice::from_ref(&hook), 2000);
+    let _load = LoadGenerator::start(env.cluster.apis(), plan);
+
+    terminal
+        .wait_for_output("pushrail cluster status", "the processes that run transforms")
+        .await;
 }
